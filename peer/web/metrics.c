@@ -125,6 +125,13 @@ static void host_labels(FILE *out, const char *metric, const msgpack_object *hos
 /* Pairs of a label and the field that has its value. */
 static const char *const member_labels[] = {"host", "name", "peer", "id", NULL};
 
+/* The peer still has the last load of a member that has fallen silent. */
+static bool is_silent_member(const msgpack_object *row)
+{
+    return cli_text_is(row, "state", "suspect") || cli_text_is(row, "state", "dead") ||
+           cli_text_is(row, "state", "left");
+}
+
 /* Writes n gauges, each for those rows that have its field. */
 static void write_figures(FILE *out, const msgpack_object *rows, const struct figure *figures,
                           size_t n, const char *const *labels)
@@ -132,7 +139,7 @@ static void write_figures(FILE *out, const msgpack_object *rows, const struct fi
     for (const struct figure *f = figures; f < figures + n; f++) {
         head(out, f->name, "gauge", f->help);
         for (const msgpack_object *row = NULL; cli_each(rows, &row);) {
-            if (!cli_get(row, f->key))
+            if (!cli_get(row, f->key) || is_silent_member(row))
                 continue;
             fputs(f->name, out);
             for (unsigned k = 0; labels[k]; k += 2)

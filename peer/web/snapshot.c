@@ -14,6 +14,8 @@
 #define LATELY    180   /* otherwise only what happened in so many seconds */
 #define PATIENCE  45    /* seconds for which a request waits */
 #define GIVE_UP   20    /* seconds after which a peer that doesn't answer is given up */
+/* The same for `status`, which asks no other host. Prometheus waits for 10 s by default. */
+#define GIVE_UP_STATUS 8
 
 struct text {
     char *p; /* NULL: there was no memory for it */
@@ -29,7 +31,7 @@ struct snapshot {
     pthread_mutex_t lock; /* for what follows */
     pthread_cond_t wanted, made;
     bool asked; /* somebody waits for a new one */
-    double at;  /* when the questions of this snapshot began; 0: there is none */
+    double at;  /* when the questions of this snapshot began, or failed; 0: there is none */
     struct text part[SNAPSHOT_PARTS];
 };
 
@@ -50,7 +52,7 @@ enum question {
     GUESTS,
     NEWS,
     PROTECTION,
-    DETAILS,
+    DETAILS, /* the last, since it isn't asked each time */
     QUESTIONS
 };
 static const char *const methods[QUESTIONS] = {"status",     "members",       "absent",
@@ -75,6 +77,8 @@ static const char *reason(const struct cli_client *c)
                        : "Violin doesn't run on this host: start it with `systemctl start violin`";
 }
 
+/* Each question that goes to other hosts waits seconds for a silent one, so all are sent before the
+ * first answer is read. */
 static void ask_all(struct snapshot *s, struct round *r)
 {
     double now = seconds(CLOCK_MONOTONIC);
@@ -82,20 +86,24 @@ static void ask_all(struct snapshot *s, struct round *r)
     const struct cli_param *params[QUESTIONS] = {
         [GUESTS] = CLI_PARAMS(P_NUMBER("unmanaged", 1)),
         [NEWS] = CLI_PARAMS(P_NUMBER("since_s", r->whole_day ? DAY : LATELY))};
+    unsigned n = r->whole_day ? QUESTIONS : DETAILS;
 
-    for (unsigned i = 0; i < QUESTIONS; i++) {
+    for (unsigned i = 0; i < n && !r->why; i++) {
         struct cli_client *c = &r->client[i];
-        int err;
-        if (i == DETAILS && !r->whole_day)
-            continue;
         cli_client_init(c, s->socket);
         c->silent = true;
-        c->patience_s = GIVE_UP;
-        err = cli_call(c, methods[i], params[i], &r->answer[i]);
+        c->patience_s = i == STATUS ? GIVE_UP_STATUS : GIVE_UP;
+        if (cli_send(c, methods[i], params[i]))
+            r->why = reason(c);
+    }
+    for (unsigned i = 0; i < n && !r->why; i++) {
+        int err = cli_receive(&r->client[i], &r->answer[i]);
         r->has[i] = !err;
-        if (!err || err == CLI_FAILED)
-            continue; /* a peer of an earlier version doesn't have all methods */
-        r->why = reason(c);
+        if (err && err != CLI_FAILED) /* a busy peer refuses some questions, and answers others */
+            r->why = reason(&r->client[i]);
+    }
+
+    if (r->why) {
         s->day_at = 0;
         return;
     }
@@ -247,7 +255,7 @@ static void make(struct snapshot *s)
             free(s->part[i].p);
             s->part[i] = part[i];
         }
-    s->at = at;
+    s->at = r.why ? seconds(CLOCK_MONOTONIC) : at;
     pthread_cond_broadcast(&s->made);
     pthread_mutex_unlock(&s->lock);
 }

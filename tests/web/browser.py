@@ -32,6 +32,26 @@ class Browser:
     def open(self, url):
         self.call("POST", "/url", {"url": url})
 
+    def new_window(self):
+        """Opens one more, in which the commands act from now on. Returns its handle."""
+        handle = self.call("POST", "/window/new", {"type": "window"})["handle"]
+        self.switch(handle)
+        return handle
+
+    def switch(self, handle):
+        self.call("POST", "/window", {"handle": handle})
+
+    def click(self, selector):
+        """With the mouse, so the element must be visible."""
+        (element,) = self.call("POST", "/element", {"using": "css selector", "value": selector}).values()
+        self.call("POST", f"/element/{element}/click")
+
+    def text(self, selector):
+        return self.run("return document.querySelector(arguments[0]).innerText", selector)
+
+    def shows(self, selector, text, seconds=60):
+        self.until("return document.querySelector(arguments[0])?.innerText.includes(arguments[1])", selector, text, seconds=seconds)
+
     def run(self, script, *arguments):
         """What the function's body returns."""
         return self.call("POST", "/execute/sync", {"script": script, "args": list(arguments)})
@@ -42,7 +62,7 @@ class Browser:
             if found := self.run(script, *arguments):
                 return found
             time.sleep(0.2)
-        raise AssertionError(f"waited {seconds} s in vain for: {script}\nThe page says: {self.run('return document.body.innerText')[:2000]}")
+        raise AssertionError(f"waited {seconds} s in vain for: {script} {arguments}\nThe page says: {self.run('return document.body.innerText')[:2000]}")
 
     def press(self, *keys):
         actions = [{"type": kind, "value": c} for k in keys for c in KEYS.get(k, k) for kind in ("keyDown", "keyUp")]

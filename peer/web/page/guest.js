@@ -21,7 +21,7 @@ export function stateOf(g) {
 
 // Only the host on which a guest was started knows when that was.
 function uptimeOf(g, past, now) {
-  if (g.old || !g.running) return null;
+  if (!g.running) return null;
   if (g.details?.started) return `${span(now - g.details.started)}, since ${date(g.details.started)}`;
   const came = past.find((x) => x.to === g.host && (x.kind === "moved" || x.kind === "arrived"));
   return came ? `since before ${time(came.at)}, when it migrated to ${g.host}` : "not known";
@@ -30,6 +30,7 @@ function uptimeOf(g, past, now) {
 // [name, text], without those that don't apply.
 function factsOf(g, past, now) {
   const d = g.details, p = g.protection, untold = `${g.host} has not told yet`;
+  if (g.old) return [["State", stateOf(g)[0]], ["Last seen on", g.host], ["Environment", g.environment ?? "none"], ["UUID", g.uuid]];
   return [
     ["State", stateOf(g)[0]],
     ["Host", g.host],

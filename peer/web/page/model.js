@@ -75,6 +75,7 @@ let step = 0;            // seconds over which each figure of the load is a mean
 export function rememberDay({ at, news, details }) {
   remember(news);
   step = details?.step_s ?? step;
+  for (const day of days.values()) day.guests.clear();  // a silent host's past load stays true, but its details don't
   for (const h of details?.hosts ?? [])
     days.set(h.id, { load: h.load, guests: new Map(h.guests.map((g) => [g.uuid, { ...g, started: g.uptime_s != null && at - g.uptime_s }])) });
 }
@@ -101,25 +102,36 @@ function detailsOf(answer, members) {
   return (known = details);
 }
 
+// d: what the host has just told. Without that, its figures are those that the members pass around.
+function figuresOf(m, d) {
+  return {
+    arriving: d?.arriving ?? 0,
+    cpu: d?.cpu_wanted_pct ?? m.cpu_demand_pct,
+    cpuAll: d?.cpu_capacity_pct ?? m.cpu_capacity_pct,
+    memoryAll: d?.memory_total_mib ?? m.memory_total_mib,
+    memoryFree: d?.memory_free_mib ?? m.memory_free_mib,
+    count: d?.guests.length ?? m.guests,
+  };
+}
+
+// Only a host that is `current` has figures: those of a silent one are its last.
 function hostsOf(answer) {
   const members = membersOf(answer), details = detailsOf(answer, members);
   const news = new Map((answer.news?.hosts ?? []).map((h) => [h.id, h]));
+  const silent = new Set(answer.guests?.silent);
   return members
     .map((m) => {
-      const d = details.get(m.id);
+      const d = details.get(m.id), alive = m.state === "alive";
+      const current = alive && (m.witness_only || !silent.has(m.name));
       return {
         ...m,
-        alive: m.state === "alive",
+        ...(current ? figuresOf(m, d?.old ? null : d) : { saturated: null }),
+        alive,
+        current,
         absent: m.state === "dead" || m.state === "left",
         load: days.get(m.id)?.load.filter((s) => answer.at - s.at < DAY) ?? [],
         mode: d?.mode ?? m.mode,
         draining: d?.draining ?? "no",
-        arriving: d?.arriving ?? 0,
-        cpu: d?.cpu_wanted_pct ?? m.cpu_demand_pct,
-        cpuAll: d?.cpu_capacity_pct ?? m.cpu_capacity_pct,
-        memoryAll: d?.memory_total_mib ?? m.memory_total_mib,
-        memoryFree: d?.memory_free_mib ?? m.memory_free_mib,
-        count: d?.guests.length ?? m.guests,
         guests: d?.guests,
         old: d?.old,
         news: news.get(m.id),
@@ -145,7 +157,7 @@ function environmentsOf(answer, guests) {
   for (const e of answer.environments ?? []) if (!e.removed) found.set(e.name, { name: e.name, guests: 0, memory: 0 });
   for (const g of guests) {
     const e = found.get(g.environment);
-    if (!e) continue;
+    if (!e || g.old) continue;
     e.guests++;
     e.memory += g.memory_mib;
   }
@@ -194,7 +206,7 @@ function ofHosts(hosts, add) {
 
 function ofGuests(guests, add) {
   for (const what of ["Memory", "CPU"]) {
-    const short = guests.filter((g) => g.short_of?.toLowerCase().includes(what.toLowerCase()));
+    const short = guests.filter((g) => !g.old && g.short_of?.toLowerCase().includes(what.toLowerCase()));
     if (short.length)
       add("info", what, `is short for ${many(short.length, "guest")}: ${names(short.map((g) => g.name))}.`,
         `\`violin explain ${short[0].name}\` on ${short[0].host}`);
@@ -217,6 +229,9 @@ function ofProtection(environments, add) {
   else for (const e of open) add("warn", e.name, `${e.summary}.`, `\`violin env protection ${e.name}\``);
 }
 
+// The parts of an answer that a busy peer may leave out.
+const PARTS = { guests: "the guests' load", news: "warnings and migrations", protection: "protection", environments: "environments", absent: "absent hosts" };
+
 function attention(answer, hosts, guests, moves, over) {
   const found = [];
   const add = (level, subject, text, command, detail) => found.push({ key: `${level}\n${subject}\n${text}\n${command}\n${detail}`, level, subject, text, command, detail });
@@ -232,6 +247,8 @@ function attention(answer, hosts, guests, moves, over) {
     add("info", "Policy", `would make ${many(suggestions, "change")} on ${names(suggest.map((h) => h.name))}, but only observes.`, `\`violin todo\` on ${suggest[0].name}`);
   const silent = [...new Set([...(answer.guests?.silent ?? []), ...(answer.news?.silent ?? [])])].filter((n) => hosts.some((h) => h.name === n && h.alive));
   if (silent.length) add("info", names(silent), "did not tell everything: busy, just started, or of an earlier version.");
+  const refused = Object.keys(PARTS).filter((part) => !answer[part]).map((part) => PARTS[part]);
+  if (refused.length) add("warn", answer.status.host, `did not tell of ${refused.join(", ")}, so this page is incomplete.`);
   if (answer.guests?.unasked) add("info", "This page", `has no guests of ${many(answer.guests.unasked, "further host")}: it asks 64 hosts.`);
   const rank = { bad: 0, warn: 1, info: 2 };
   return found.sort((a, b) => rank[a.level] - rank[b.level]);
@@ -251,7 +268,7 @@ export function combine(answer) {
   return {
       at : answer.at,
       status : answer.status ?? {},
-      unasked : answer.guests?.unasked ?? 0,
+      incomplete : !answer.guests || answer.guests.unasked > 0 || hosts.some((h) => !h.current && !h.sleep && !h.witness_only),
       hosts,
       guests,
       moves : moves.filter((m) => !m.undecided),

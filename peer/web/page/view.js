@@ -31,44 +31,81 @@ function colour(environment) {
 const dot = (environment) => make(`i.dot.${colour(environment)}`);
 
 let chosen = "";  // environment: only its guests are shown
+let trouble = null;  // why the page isn't live, as a sentence without its full stop
 
 // ---- head ----
 
+// A time of day alone would pass for today's.
+const shownAt = (m) => (Date.now() / 1000 - m.at < 12 * 3600 ? time(m.at) : date(m.at));
+
+// "this host" would be taken for the reader's own computer.
+const troubleAt = (host) => `${trouble.replace("this host", () => host)}.`;
+
+// m is null before the first answer.
+function showLive(m) {
+  const text = !m ? "No answer" : trouble ? `${troubleAt(m.status.host)} This is how it was at ${shownAt(m)}.` : `Live from ${m.status.host}`;
+  const warnings = m?.issues.filter((i) => i.level !== "info").length;
+  const mark = trouble ? "Not live – " : warnings ? `(${warnings}) ` : "";
+
+  document.title = `${mark}${m ? `${m.status.domain} – ` : ""}Violin`;
+  document.body.classList.toggle("old", Boolean(trouble));
+  for (const line of [$("live"), $("guest-live")]) keep(line, [text], (t) => t, (t) => make("span", ...prose(t)));
+  $("live").className = trouble ? "bad" : "good";
+  $("guest-live").hidden = !trouble;
+}
+
 function showHead(m) {
-  const bad = m.issues.filter((i) => i.level !== "info").length;
   put($("domain"), m.status.domain ?? "Violin");
-  document.title = `${bad ? `(${bad}) ` : ""}${m.status.domain ?? ""} – Violin`;
-  put($("live"), `Live from ${m.status.host}`);
-  $("live").className = "good";
-  document.body.classList.remove("old");
   put($("source"), `Violin ${m.status.version} on ${m.status.host}, ${m.status.hypervisor?.kind ?? "no hypervisor"} ${m.status.hypervisor?.version ?? ""}`);
 }
 
+function hostsFigure(m) {
+  const count = (is) => m.hosts.filter(is).length;
+  const answering = count((h) => h.current), asleep = count((h) => h.sleep), absent = count((h) => h.absent);
+  const silent = m.hosts.length - answering - asleep - absent;
+  if (answering === m.hosts.length) return [`${answering}`, "all alive"];
+
+  const others = [silent && `${silent} silent`, asleep && `${asleep} asleep`, absent && `${absent} absent`];
+  return [`${answering} of ${m.hosts.length}`, ["alive", ...others].filter(Boolean).join(", ")];
+}
+
+function guestsFigure(m) {
+  const unknown = m.hosts.filter((h) => !h.current && !h.sleep && !h.witness_only).map((h) => h.name);
+  const without = unknown.length ? `, without those of ${names(unknown, 2)}` : "";
+  return [`${sum(m.hosts, (h) => h.count)}`, `in ${many(m.environments.length, "environment")}${without}`];
+}
+
 function showFigures(m) {
-  const alive = m.hosts.filter((h) => h.alive);
-  const all = sum(alive, (h) => h.memoryAll), free = sum(alive, (h) => h.memoryFree);
-  const cpuAll = sum(alive, (h) => h.cpuAll), cpu = sum(alive, (h) => h.cpu);
-  const asleep = m.hosts.filter((h) => h.sleep).length, absent = m.hosts.filter((h) => h.absent).length;
-  const others = ["alive", asleep && `${asleep} asleep`, absent && `${absent} absent`].filter(Boolean).join(", ");
-  const stranded = m.guests.filter((g) => g.absent).length;
+  const current = m.hosts.filter((h) => h.current);
+  const all = sum(current, (h) => h.memoryAll), free = sum(current, (h) => h.memoryFree);
+  const cpuAll = sum(current, (h) => h.cpuAll), cpu = sum(current, (h) => h.cpu);
   const figures = [
-    ["Hosts", alive.length === m.hosts.length ? `${alive.length}` : `${alive.length} of ${m.hosts.length}`, alive.length === m.hosts.length ? "all alive" : others],
-    ["Guests", `${sum(m.hosts.filter((h) => !h.absent), (h) => h.count)}`, `in ${many(m.environments.length, "environment")}${stranded ? `; ${stranded} more on absent hosts` : ""}`],
+    ["Hosts", ...hostsFigure(m)],
+    ["Guests", ...guestsFigure(m)],
     ["Memory in use", `${percent(all - free, all)} %`, `${memory(free)} free`],
     ["CPU wanted", `${percent(cpu, cpuAll)} %`, `${cpus(cpu)} of ${cpus(cpuAll)} CPUs`],
   ];
   keep($("figures"), figures, (f) => f[0], (f) => make("div", make("dt", f[0]), make("dd"), make("dd.note")), (e, f) => {
     put(e.children[1], f[1]);
-    put(e.children[2], f[2]);
+    put(e.children[2], trouble ? `at ${shownAt(m)}` : f[2]);
   });
 }
 
 // ---- what needs attention, and what migrates ----
 
-function showIssues(issues) {
+function issuesOf(m) {
+  if (!m) return [{ key: trouble, level: "bad", subject: "Nothing to show.", text: troubleAt("this page's host") }];
+  if (trouble) {
+    const text = `Everything below is from ${shownAt(m)}. The page keeps asking.`;
+    return [{ key: text, level: "bad", subject: "Not live.", text }, ...m.issues];
+  }
   const well = { key: "well", level: "good", subject: "All is well.", text: "Every awake host answers, and no guest lacks anything." };
+  return m.issues.length ? m.issues : [well];
+}
+
+function showIssues(issues) {
   const words = { bad: "Serious", warn: "Warning", info: "Note", good: "Good" };
-  keep($("issues"), fold("issues", issues.length ? issues : [well]), (i) => i.key, (i) =>
+  keep($("issues"), fold("issues", issues), (i) => i.key, (i) =>
     make(`li.${i.level}`, make("span.level", words[i.level]), make("p", make("bdi.name", i.subject), " ", ...prose(i.text)),
       i.command && make("span.command", ...prose(i.command)), i.detail && make("p.note", ...prose(i.detail))));
 }
@@ -121,7 +158,7 @@ function showReplicas(replicas) {
 
 const BADGES = [
   [(h) => h.state === "dead", "unreachable", "bad"], [(h) => h.state === "left", "absent", "warn"],
-  [(h) => h.state === "suspect", "no answer", "warn"],
+  [(h) => !h.current && !h.absent && !h.sleep, "no answer", "warn"],
   [(h) => h.draining === "yes", "being drained", "info"], [(h) => h.draining === "drained", "drained", "info"],
   [(h) => h.saturated?.includes("uplink"), "uplink saturated", "warn"], [(h) => h.saturated?.includes("disk"), "disk saturated", "warn"],
   [(h) => h.mode === "paused", "paused", "info"], [(h) => h.mode === "observe" && !h.absent, "observes", "quiet"],
@@ -130,12 +167,12 @@ const BADGES = [
 ];
 
 function updateHost(e, h) {
-  const used = h.absent ? 0 : (h.memoryAll ?? 0) - (h.memoryFree ?? 0), whole = h.memoryAll || 1;
-  const parts = (h.absent ? [] : h.guests ?? []).map((g) => ({ key: g.uuid, env: g.environment, name: g.name, share: g.memory_mib / whole, moving: g.moving }));
+  const used = (h.memoryAll ?? 0) - (h.memoryFree ?? 0), whole = h.memoryAll || 1;
+  const parts = (h.current && h.guests ? h.guests : []).map((g) => ({ key: g.uuid, env: g.environment, name: g.name, share: g.memory_mib / whole, moving: g.moving }));
   parts.sort((a, b) => (a.env === b.env ? byName(a, b) : a.env < b.env ? -1 : 1));
   const rest = used / whole - sum(parts, (p) => p.share);
   if (rest > 0.005) parts.push({ key: "rest", name: h.guests ? "dom0, the reserve, and arriving guests" : "in use", share: rest });
-  e.classList.toggle("away", !h.alive);
+  e.classList.toggle("away", !h.current);
   keep(e.querySelector(".badges"), BADGES.filter((b) => b[0](h)), (b) => b[1], (b) => make(`li.${b[2]}`, b[1]));
   keep(e.querySelector(".memory"), parts, (p) => p.key, (p) => make(`i.${p.env ? colour(p.env) : "rest"}`), (i, p) => {
     i.style.width = `${100 * Math.min(p.share, 1)}%`;
@@ -144,11 +181,11 @@ function updateHost(e, h) {
     i.classList.toggle("thin", p.share < 0.012);  // a line between such parts would hide them
     i.classList.toggle("other", Boolean(chosen) && p.env !== chosen);
   });
-  const wanted = h.absent ? 0 : percent(h.cpu ?? 0, h.cpuAll);
+  const wanted = percent(h.cpu ?? 0, h.cpuAll);
   const cpu = e.querySelector(".cpu").firstElementChild;
   cpu.style.width = `${Math.min(wanted, 100)}%`;
   cpu.className = wanted > 100 ? "bad" : wanted > 80 ? "warn" : "";
-  const [ram, cores] = e.querySelectorAll("dd"), known = !h.absent;
+  const [ram, cores] = e.querySelectorAll("dd");
   e.title = h.sleep ? h.reason : "";
   if (h.sleep) {
     put(ram, `none of ${memory(h.sleep.memory_mib)}`);
@@ -157,13 +194,13 @@ function updateHost(e, h) {
     return;
   }
   const otherwise = h.witness_only ? "none for guests" : "not known";
-  put(ram, known && h.memoryAll ? `${memory(used)} of ${memory(h.memoryAll)}` : otherwise);
-  put(cores, known && h.cpuAll ? `${cpus(h.cpu ?? 0)} of ${cpus(h.cpuAll)}` : otherwise);
-  put(e.querySelector(".count"), known && h.count != null ? `${h.count} guest${h.count === 1 ? "" : "s"}` : "");
+  put(ram, h.memoryAll ? `${memory(used)} of ${memory(h.memoryAll)}` : otherwise);
+  put(cores, h.cpuAll ? `${cpus(h.cpu ?? 0)} of ${cpus(h.cpuAll)}` : otherwise);
+  put(e.querySelector(".count"), h.count != null ? `${h.count} guest${h.count === 1 ? "" : "s"}` : "");
 }
 
 function showHosts(hosts) {
-  keep($("host-list"), fold("hosts", hosts, (h) => (h.alive || h.sleep ? 1 : 0)), (h) => h.id, (h) => {
+  keep($("host-list"), fold("hosts", hosts, (h) => (h.current || h.sleep ? 1 : 0)), (h) => h.id, (h) => {
     const name = button("name", () => choose(h.name), make("bdi", h.name));
     name.title = "Show its guests";
     return make("li.host", make("h3", name), make("ul.badges"), make("span.count.note"),
@@ -240,8 +277,8 @@ function showGuests(m) {
       if (host.textContent) host.animate?.([{ background: "var(--mark)" }, {}], 4000);
       put(host.firstChild, g.host);
     }
-    put(ram, memory(g.memory_mib));
-    put(cpu, cpus(g.wants_pct));
+    put(ram, g.old ? "–" : memory(g.memory_mib));
+    put(cpu, g.old ? "–" : cpus(g.wants_pct));
     put(state, text);
     state.className = `state ${level}`;
   });
@@ -253,13 +290,13 @@ function showGuests(m) {
 }
 
 // Of many environments, the largest stay.
-function showEnvironments({ environments, unasked }) {
+function showEnvironments({ environments, incomplete }) {
   const rows = fold("environments", environments, (e) => (e.name === chosen ? -Number.MAX_VALUE : -e.memory));
   keep($("environments"), rows, (e) => e.name, (e) => button("env", () => {
     chosen = chosen === e.name ? "" : e.name;
     render();
   }, dot(e.name), make("bdi", e.name), make("span.note")), (b, e) => {
-    put(b.lastChild, `${unasked ? "at least " : ""}${many(e.guests, "guest")}, ${memory(e.memory)}`);
+    put(b.lastChild, `${incomplete ? "at least " : ""}${many(e.guests, "guest")}, ${memory(e.memory)}`);
     b.setAttribute("aria-pressed", chosen === e.name);
   });
 }
@@ -269,12 +306,16 @@ function showEnvironments({ environments, unasked }) {
 let model = null;
 
 function render() {
+  if (!model && !trouble) return;
+  $("attention").hidden = false;
+  showLive(model);
+  showIssues(issuesOf(model));
   if (!model) return;
-  for (const id of ["figures", "attention", "hosts", "migrations", "guests"]) $(id).hidden = false;
+
+  for (const id of ["figures", "hosts", "migrations", "guests"]) $(id).hidden = false;
   for (const e of model.environments) colour(e.name);
   showHead(model);
   showFigures(model);
-  showIssues(model.issues);
   showMoves(model.moves);
   showHosts(model.hosts);
   showProtection(model.protection);
@@ -286,20 +327,17 @@ function render() {
   showGuest(model);
 }
 
-export function show(m) {
+export function show(m, why) {
   model = m;
+  trouble = why;
   render();
 }
 
-// What was shown stays, but pale.
-export function showTrouble(text) {
-  if (!model) {
-    $("attention").hidden = false;
-    showIssues([{ key: text, level: "bad", subject: "Nothing to show.", text }]);
-    text = "No answer";
-  } else document.body.classList.add("old");
-  put($("live"), model ? `${text} This is how it was at ${time(model.at)}.` : text);
-  $("live").className = "bad";
+// What was shown stays, but grey.
+export function showTrouble(why) {
+  if (why === trouble) return;
+  trouble = why;
+  render();
 }
 
 function choose(host) {
