@@ -19,6 +19,8 @@ INCLUDE(view, "view.js");
 INCLUDE(timeline, "timeline.js");
 INCLUDE(elements, "elements.js");
 INCLUDE(guest, "guest.js");
+INCLUDE(guests, "guests.js");
+INCLUDE(choices, "choices.js");
 INCLUDE(load, "load.js");
 INCLUDE(icon, "icon.svg");
 
@@ -31,6 +33,8 @@ const struct web_file web_files[] = {
     {"/timeline.js", "text/javascript; charset=utf-8", web_begin_timeline, web_end_timeline},
     {"/elements.js", "text/javascript; charset=utf-8", web_begin_elements, web_end_elements},
     {"/guest.js", "text/javascript; charset=utf-8", web_begin_guest, web_end_guest},
+    {"/guests.js", "text/javascript; charset=utf-8", web_begin_guests, web_end_guests},
+    {"/choices.js", "text/javascript; charset=utf-8", web_begin_choices, web_end_choices},
     {"/load.js", "text/javascript; charset=utf-8", web_begin_load, web_end_load},
     {"/icon.svg", "image/svg+xml", web_begin_icon, web_end_icon},
     {NULL, NULL, NULL, NULL}};

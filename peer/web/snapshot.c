@@ -50,14 +50,15 @@ enum question {
     ABSENT,
     ENVIRONMENTS,
     GUESTS,
+    ROSTER,
     NEWS,
     PROTECTION,
     DETAILS, /* the last, since it isn't asked each time */
     QUESTIONS
 };
-static const char *const methods[QUESTIONS] = {"status",     "members",       "absent",
-                                               "env.list",   "domain.guests", "domain.news",
-                                               "protection", "domain.details"};
+static const char *const methods[QUESTIONS] = {"status",      "members",       "absent",
+                                               "env.list",    "domain.guests", "guests.all",
+                                               "domain.news", "protection",    "domain.details"};
 
 struct round {
     struct cli_client client[QUESTIONS]; /* each keeps its answer */
@@ -176,8 +177,9 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
     static const char *const of_envs[] = {"id", "name", "home", "shares", "removed", NULL};
     static const char *const *const only[QUESTIONS] = {
         [STATUS] = of_status, [MEMBERS] = of_members, [ENVIRONMENTS] = of_envs};
-    static const char *const names[QUESTIONS] = {"status", "members", "absent",     "environments",
-                                                 "guests", "news",    "protection", "details"};
+    static const char *const names[QUESTIONS] = {"status",       "members",    "absent",
+                                                 "environments", "guests",     "roster",
+                                                 "news",         "protection", "details"};
     fprintf(out, "{\"at\":%.3f,\"day\":%.3f", seconds(CLOCK_REALTIME), r->day_at);
     if (r->why)
         fprintf(out, ",\"error\":\"%s\"", r->why);

@@ -77,6 +77,8 @@ class Browser:
 
     def picture(self, path, whole=False):
         """Of the window, or the whole page; only its beginning if it is very long, which would take long."""
+        if whole:
+            self.run("scrollTo(0, 0)")  # else the page's head would be in the middle
         shot = self.devtools("Page.captureScreenshot", captureBeyondViewport=whole, **({"clip": {
             "x": 0, "y": 0, "scale": 1, **self.run("const e = document.documentElement; return {width: e.clientWidth, height: Math.min(e.scrollHeight, 5000)}")}} if whole else {}))
         os.makedirs(os.path.dirname(path), exist_ok=True)

@@ -12,9 +12,9 @@ from common import PICTURES, Web
 from browser import Browser
 from harness import main, test
 from lab import Lab, wait_for
-from mortal import signal_all
+from mortal import signal_all, signal_each
 
-lab = Lab(hosts=3, settings={"mode": "observe", "settle-time": 0, "web-user": "daemon"})
+lab = Lab(hosts=3, settings={"web-user": "daemon"})
 h1, h2, h3 = lab.hosts
 opened = contextlib.ExitStack()
 browser = opened.enter_context(contextlib.closing(Browser()))
@@ -135,17 +135,36 @@ def a_page_that_was_away_is_old():
     wait_until_well()
 
 
+@test
+def a_hung_agent_leaves_no_figures():
+    """its peer answers, but only with what it has seen last"""
+    agent = [h3.pid_of("agent")]
+    signal_each(agent, signal.SIGSTOP)
+    try:
+        browser.shows("#issues", "host3: the agent doesn't answer")
+        assert "not known" in browser.text(".host:last-child") and "without those of host3" in browser.text("#figures")
+        assert "till" in browser.text("#guest-rows") and "MiB" not in browser.text("#guest-rows")
+    finally:
+        signal_each(agent, signal.SIGCONT)
+    wait_until_well()
+
+
 def check_silent_member():
     """host1's page stays live, and has none of host3's figures."""
     browser.shows(".host:last-child", "not known")
     assert "host3" in browser.text("#issues") and "All is well" not in browser.text("#issues")
     assert "2 of 3" in browser.text("#figures") and "without those of host3" in browser.text("#figures")
-    assert "at least 0 guests" in browser.text("#environments")
+    assert "guests not known" in browser.text("#environments")
     assert "MiB" not in browser.text("#guest-rows") and "its host" in browser.text("#guest-rows")
     browser.picture(os.path.join(PICTURES, "silent-member.png"), whole=True)
+    assert "host3" in browser.text("#unlisted")
     browser.click("button.guest")
     assert "Last seen on" in browser.text("#facts") and "MiB" not in browser.text("#facts")
     browser.press("escape")
+    browser.shows("#issues", "was the first to get no answer from it")
+    browser.call("POST", "/refresh")
+    browser.shows("#unlisted", "host3")
+    assert "guests not known" in browser.text("#environments") and "There is no guest" not in browser.text("#guests")
 
     wait_for("host3 is down", lambda: re.search(r'violin_host_up{host="host3".*} 0', metrics(web)))
     assert sorted(re.findall(r'violin_host_memory_bytes{host="(\w+)"', metrics(web))) == ["host1", "host2"]

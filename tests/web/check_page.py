@@ -52,7 +52,7 @@ def attention_comes_first():
     """lost hosts, undecided migrations and warnings stand before everything else, the most serious first"""
     open_page(1280, 900)
     levels = browser.run("return [...document.querySelectorAll('#issues li')].map((e) => e.className)")
-    assert levels == sorted(levels, key=["bad", "warn", "info"].index) and levels.count("bad") == 2, levels
+    assert levels == sorted(levels, key=["bad", "warn", "info", "earlier"].index) and levels.count("bad") == 2, levels
     text = browser.run("return document.querySelector('main').innerText")
     assert text.index("node07 can't be reached") < text.index("Migrating now") < text.index("node01") and "dom0_mem=2048M" in text, text[:1500]
     assert browser.run("return document.title").startswith("(7) lab.example.org")
@@ -149,7 +149,7 @@ def details_of_a_guest():
     assert "failed over from node07" in text_of("#guest-past")
     guest["running"] = False
     try:
-        browser.until("return document.getElementById('facts').innerText.includes(\"doesn't run\")")
+        browser.until("return document.getElementById('facts').innerText.includes('paused')")
     finally:
         guest["running"] = True
     browser.press("escape")
@@ -249,6 +249,39 @@ def silent_hosts_keep_their_guests():
     assert browser.run(ROWS) == names
     domain.hosts[0]["state"] = "alive"
     browser.until("return !document.getElementById('guest-rows').innerText.includes(\"its host doesn't answer\")")
+
+
+@test
+def guests_without_a_load():
+    """those abroad and those that only xl can start are listed; a silent partner is one warning, and keeps its rows"""
+    abroad = {"name": "extra-abroad", "uuid": "1", "host": "far1.away", "domain": "away", "state": "running"}
+    of_xl = {"name": "extra-of-xl", "uuid": "2", "host": "node02", "state": "off", "status": {"reason": "left-to-xl"}}
+    silent = [{"host": host, "domain": "away", "why": "doesn't answer"} for host in ("far1.away", "away")]
+    open_page(1280, 900)
+    browser.press("/", *"extra-")
+    try:
+        domain.further = {"guests": [abroad, of_xl], "missing": []}
+        browser.shows("#guest-rows", "far1.away")
+        assert "off, only xl create starts it" in text_of("#guest-rows")
+        domain.further = {"guests": [of_xl], "missing": silent}
+        browser.shows("#guest-rows", "its host doesn't answer")
+        assert text_of("#issues").count("away doesn't answer") == 1 and count("#guest-rows tr") == 2
+    finally:
+        domain.further = {"guests": [], "missing": []}
+    browser.shows("#guests", "No guest matches")
+
+
+@test
+def a_host_gets_a_new_name():
+    """its card and the choice of a load follow without a reload"""
+    open_page(1280, 900)
+    domain.hosts[-1]["name"] = "node20b"  # the one without guests
+    try:
+        browser.shows("#host-list", "node20b")
+        browser.shows("#load-of", "node20b")
+    finally:
+        domain.hosts[-1]["name"] = "node20"
+    browser.until("return !document.getElementById('host-list').innerText.includes('node20b')")
 
 
 @test

@@ -22,6 +22,7 @@ class Domain:
         self.hosts[6]["state"], self.hosts[12]["state"] = "dead", "suspect"
         self.guests = []
         self.sleepers = []  # further entries of `members`
+        self.further = {"guests": [], "missing": []}  # entries that only `guests.all` has
         self.environments = list(ENVIRONMENTS)
         self.protected = self.environments[:2]
         self.gone = {"host": "node21", "id": "%032x" % (0x21abcdef << 96)}  # it has left, and is no member any more
@@ -121,6 +122,13 @@ class Domain:
                               "arriving": int(n == 9), "cpu_wanted_pct": cpu, "cpu_capacity_pct": cpus, "memory_total_mib": memory, "memory_free_mib": free,
                               "guests": [{k: v for k, v in g.items() if k != "host"} for g in self.of(h)]})
         return {"hosts": found, "silent": [], "unasked": 0}
+
+    def guests_all(self):
+        silent = {h["name"]: "is absent" if h["state"] == "dead" else "doesn't answer" for h in self.hosts if h["state"] != "alive"}
+        rows = [{**{k: g[k] for k in ("name", "uuid", "host", "environment", "memory_mib")}, "state": "running" if g["running"] else "paused", "vcpus": 2}
+                for g in self.guests if g["host"] not in silent]
+        missing = [{"host": host, "why": why} for host, why in {**silent, self.gone["host"]: "is absent"}.items()]
+        return {"guests": rows + self.further["guests"], "missing": missing + self.further["missing"]}
 
     def domain_news(self, since_s=86400):
         found = []

@@ -36,10 +36,13 @@ export const put = (element, text) => {
   if (element.textContent !== text) element.textContent = text;
 };
 
+export const putProse = (element, text) => keep(element, [text], (t) => t, (t) => make("span", ...prose(t)));
+
 // One child for each item, in their order. A child stays the same element as long as its item's key does, so that the focus,
 // the selection and transitions outlive an update.
 export function keep(parent, items, key, create, update) {
   const have = new Map([...parent.children].map((c) => [c.dataset.key, c]));
+  const focused = parent.contains(document.activeElement) ? document.activeElement : null;
   let at = parent.firstElementChild;
   for (const item of items) {
     const name = key(item);
@@ -54,6 +57,9 @@ export function keep(parent, items, key, create, update) {
     else parent.insertBefore(child, at);
   }
   for (const child of have.values()) child.remove();
+
+  // An element loses the focus when it is moved. If it is gone, the keyboard at least stays in its section.
+  if (focused && focused !== document.activeElement) (focused.isConnected ? focused : parent.closest("section"))?.focus({ preventScroll: true });
 }
 
 // ---- figures ----

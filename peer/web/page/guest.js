@@ -1,5 +1,7 @@
 // A guest's state in a few words, and the dialog with all that is known of one guest.
+import { chosen, undo } from "/choices.js";
 import { $, cpus, date, keep, make, memory, pastRow, prose, put, span, time } from "/elements.js";
+import { isLeftToXl } from "/guests.js";
 
 const PAST_ROWS = 5;
 
@@ -11,26 +13,41 @@ function obstaclesOf(g) {
 // [text, level]
 export function stateOf(g) {
   if (g.old) return [g.absent ? "its host is absent" : "its host doesn't answer", g.absent ? "warn" : "quiet"];
-  if (g.moving) return ["migrates", "info"];
+  if (g.state === "migrating") return ["migrates", "info"];
+  if (isLeftToXl(g)) return ["off, only `xl create` starts it", "quiet"];
+  if (g.state !== "running") return g.status?.reason === "crashed" ? [`${g.state}, has crashed`, "warn"] : [g.state, "quiet"];
   if (g.short_of) return [`lacks ${g.short_of}`, "warn"];
-  if (!g.running) return ["doesn't run", "quiet"];
   if (g.protection) return g.protection.holds ? [`runs, protected by ${g.protection.standbys.join(", ")}`, "quiet"] : ["runs, not protected", "warn"];
-  if (!g.movable) return [`runs, can't migrate: ${obstaclesOf(g)}`, "quiet"];
+  if (g.movable === false) return [`runs, can't migrate: ${obstaclesOf(g)}`, "quiet"];
   return [g.pause_s ? `runs, would migrate with a pause of about ${g.pause_s} s` : "runs", "quiet"];
 }
 
 // Only the host on which a guest was started knows when that was.
 function uptimeOf(g, past, now) {
-  if (!g.running) return null;
+  if (g.state !== "running") return null;
   if (g.details?.started) return `${span(now - g.details.started)}, since ${date(g.details.started)}`;
   const came = past.find((x) => x.to === g.host && (x.kind === "moved" || x.kind === "arrived"));
   return came ? `since before ${time(came.at)}, when it migrated to ${g.host}` : "not known";
 }
 
+// Of a guest that is off, abroad, or on a host whose load wasn't asked for.
+function listedFactsOf(g) {
+  const when = g.at_start ? " at its next start" : "";
+  return [
+    ["State", stateOf(g)[0]],
+    [g.old ? "Last seen on" : "Host", g.host],
+    ["Environment", g.environment ?? "none"],
+    ["Addresses", g.addresses?.join(", ")],
+    ["Memory", g.memory_mib && `${memory(g.memory_mib)}${when}`],
+    ["CPUs", g.vcpus && `${g.vcpus}${when}`],
+    ["UUID", g.uuid],
+  ].filter((f) => f[1]);
+}
+
 // [name, text], without those that don't apply.
 function factsOf(g, past, now) {
   const d = g.details, p = g.protection, untold = `${g.host} has not told yet`;
-  if (g.old) return [["State", stateOf(g)[0]], ["Last seen on", g.host], ["Environment", g.environment ?? "none"], ["UUID", g.uuid]];
+  if (g.wants_mib == null) return listedFactsOf(g);
   return [
     ["State", stateOf(g)[0]],
     ["Host", g.host],
@@ -46,7 +63,7 @@ function factsOf(g, past, now) {
     ["CPU wait", d?.cpu_wait_pct != null && `${d.cpu_wait_pct} % of one CPU`],
     ["Disks", d?.disks_mib && `${memory(d.disks_mib)} that migrate with it`],
     ["Protection", g.leftOut ? "left out on purpose" : p && (p.holds ? `standby on ${p.standbys.join(", ")}; witnesses ${p.witnesses.join(", ")}` : p.missing)],
-    ["Can't migrate", !g.movable && obstaclesOf(g)],
+    ["Can't migrate", g.movable === false && obstaclesOf(g)],
     ["UUID", g.uuid],
     ["More", `\`violin explain ${g.name}\` on ${g.host}`],
   ].filter((f) => f[1]);
@@ -54,21 +71,25 @@ function factsOf(g, past, now) {
 
 let shown = null;  // the guest of the dialog, as it was seen last
 
+// Opens or closes the dialog, as the reader has chosen.
 export function showGuest(model) {
-  if (!$("guest").open) return;
-  const now = model.guests.find((g) => g.uuid === shown.uuid), g = (shown = now ?? shown);
+  const now = model.guests.find((g) => g.key === chosen.guest);
+  const g = (shown = now ?? (shown?.key === chosen.guest ? shown : null));
+  if (!g) {
+    $("guest").close();
+    return;
+  }
+
   const past = model.past.filter((x) => x.guest === g.name && (!x.environment || x.environment === g.environment));
   const facts = now ? factsOf(g, past, model.at) : [["State", `no host tells of it any more; it was on ${g.host}`], ["UUID", g.uuid]];
   put($("guest-name"), g.name);
   keep($("facts"), facts, (f) => f.join("\n"), (f) => make("div", make("dt", f[0]), make("dd", ...prose(f[1]))));
   keep($("guest-past"), past.slice(0, PAST_ROWS), (x) => x.key, pastRow);
+  if (!$("guest").open) $("guest").showModal();
 }
 
-export function openGuest(model, uuid) {
-  shown = model.guests.find((g) => g.uuid === uuid);
-  $("guest").showModal();
-  showGuest(model);
-}
+const close = () => undo({ guest: "" });
 
-$("close-guest").addEventListener("click", () => $("guest").close());
-$("guest").addEventListener("click", (e) => e.target === $("guest") && $("guest").close());  // beside it
+$("close-guest").addEventListener("click", close);
+$("guest").addEventListener("click", (e) => e.target === $("guest") && close());  // beside it
+$("guest").addEventListener("cancel", close);  // Escape

@@ -1,4 +1,5 @@
 // Puts together what the hosts told: each guest and each migration once, and what needs attention.
+import { listGuests } from "/guests.js";
 
 const DAY = 86400;
 const SAME = 120;  // s: two hosts tell of one migration with so much between them, at most
@@ -67,8 +68,6 @@ function migrating(news) {
 
 // ---- hosts and guests ----
 
-let known = new Map();  // host's id → the latest that it told of itself and its guests
-
 const days = new Map();  // host's id → its load of the past day, and its guests' details by UUID
 let step = 0;            // seconds over which each figure of the load is a mean
 
@@ -92,16 +91,6 @@ function membersOf(answer) {
   return [...found.values()].filter((m) => m.state !== "left" || m.environments.length);
 }
 
-// A host that is silent for a moment keeps its guests on the page, marked as old.
-function detailsOf(answer, members) {
-  const details = new Map((answer.guests?.hosts ?? []).map((h) => [h.id, h]));
-  for (const m of members) {
-    const old = known.get(m.id);
-    if (!details.has(m.id) && old && !m.sleep) details.set(m.id, { ...old, arriving: 0, old: true });
-  }
-  return (known = details);
-}
-
 // d: what the host has just told. Without that, its figures are those that the members pass around.
 function figuresOf(m, d) {
   return {
@@ -110,46 +99,50 @@ function figuresOf(m, d) {
     cpuAll: d?.cpu_capacity_pct ?? m.cpu_capacity_pct,
     memoryAll: d?.memory_total_mib ?? m.memory_total_mib,
     memoryFree: d?.memory_free_mib ?? m.memory_free_mib,
-    count: d?.guests.length ?? m.guests,
+    loads: d?.guests,
   };
 }
 
+// A peer whose agent hangs goes on telling what it has seen last.
+function stalledOf({ news }) {
+  const isStalled = (h) => h.warnings?.some((text) => text.startsWith("the agent doesn't answer"));
+  return new Set(news?.hosts.filter(isStalled).map((h) => h.host));
+}
+
 // Only a host that is `current` has figures: those of a silent one are its last.
-function hostsOf(answer) {
-  const members = membersOf(answer), details = detailsOf(answer, members);
+function hostsOf(answer, stalled) {
+  const members = membersOf(answer), details = new Map(answer.guests?.hosts.map((h) => [h.id, h]));
   const news = new Map((answer.news?.hosts ?? []).map((h) => [h.id, h]));
-  const silent = new Set(answer.guests?.silent);
+  const silent = new Set([...(answer.guests?.silent ?? []), ...stalled]);
   return members
     .map((m) => {
       const d = details.get(m.id), alive = m.state === "alive";
       const current = alive && (m.witness_only || !silent.has(m.name));
       return {
         ...m,
-        ...(current ? figuresOf(m, d?.old ? null : d) : { saturated: null }),
+        ...(current ? figuresOf(m, d) : { saturated: null }),
         alive,
         current,
         absent: m.state === "dead" || m.state === "left",
         load: days.get(m.id)?.load.filter((s) => answer.at - s.at < DAY) ?? [],
         mode: d?.mode ?? m.mode,
         draining: d?.draining ?? "no",
-        guests: d?.guests,
-        old: d?.old,
         news: news.get(m.id),
       };
     })
     .sort(byName);
 }
 
-// While a guest migrates, both hosts may have told of it: where it runs and doesn't leave is where it is.
-function guestsOf(hosts) {
-  const found = new Map();
-  for (const host of hosts)
-    for (const g of host.guests ?? []) {
-      const other = found.get(g.uuid);
-      const surer = other?.old || (!host.old && g.running && !g.moving);
-      if (!other || surer) found.set(g.uuid, { ...g, host: host.name, old: host.old, absent: host.absent, details: days.get(host.id)?.guests.get(g.uuid) });
-    }
-  return [...found.values()].sort(byName);
+function guestsOf(answer, listed, hosts) {
+  const named = new Map(hosts.map((h) => [h.name, h]));
+  const absent = new Set(answer.roster?.missing.filter((m) => m.why === "is absent").map((m) => m.host));
+  return listed
+    .map((g) => ({
+      ...g,
+      absent: absent.has(g.host),
+      details: g.state === "off" ? null : days.get(named.get(g.host)?.id)?.guests.get(g.uuid),
+    }))
+    .sort(byName);
 }
 
 function environmentsOf(answer, guests) {
@@ -159,7 +152,7 @@ function environmentsOf(answer, guests) {
     const e = found.get(g.environment);
     if (!e || g.old) continue;
     e.guests++;
-    e.memory += g.memory_mib;
+    if (!g.at_start) e.memory += g.memory_mib ?? 0;
   }
   return [...found.values()].sort(byName);
 }
@@ -193,31 +186,65 @@ const SAID_ONCE = / did not wake: | is absent, and guests of .* may be down with
 
 function ofHosts(hosts, add) {
   for (const h of hosts) {
-    const accused = h.accuser ? `First doubted by ${h.accuser}${h.reason ? `: ${h.reason}` : ""}.` : h.reason;
+    const accused = h.accuser && `${h.accuser} was the first to get no answer from it.`;
     const why = `\`violin members --why ${h.name}\``;
     const had = h.environments.length ? `It took part in ${names(h.environments)}. If it is gone for good, use \`violin revoke ${h.id.slice(0, 8)}\`.` : "";
     if (h.state === "dead") add("bad", h.name, "can't be reached. Its guests may still run there.", why, [accused, had].filter(Boolean).join(" "));
     if (h.state === "left") add("warn", h.name, "is absent. Guests that it still has may be down with it.", `\`systemctl start violin\` on ${h.name}`, had);
     if (h.state === "suspect") add("warn", h.name, "doesn't answer other hosts at the moment.", why, accused);
     if (h.sleep?.failed) add("warn", h.name, "did not wake. The domain does not count on its room.", `\`violin wake ${h.name}\``);
-    for (const text of h.news?.warnings ?? []) if (!SAID_ONCE.test(text)) add("warn", h.name, text);
+    for (const text of h.news?.warnings ?? []) if (!SAID_ONCE.test(text)) add("warn", `${h.name}:`, text);
   }
 }
 
 function ofGuests(guests, add) {
   for (const what of ["Memory", "CPU"]) {
-    const short = guests.filter((g) => !g.old && g.short_of?.toLowerCase().includes(what.toLowerCase()));
+    const short = guests.filter((g) => g.short_of?.toLowerCase().includes(what.toLowerCase()));
     if (short.length)
       add("info", what, `is short for ${many(short.length, "guest")}: ${names(short.map((g) => g.name))}.`,
         `\`violin explain ${short[0].name}\` on ${short[0].host}`);
   }
 }
 
-function ofTakeovers(over, add) {
+const obstacleOf = (g) => (g.movable === false ? g.why_not : null);
+
+// A host counts as drained while guests of no environment still run there.
+function ofDrains(hosts, guests, add) {
+  for (const h of hosts.filter((h) => h.draining !== "no")) {
+    const left = guests.filter((g) => g.host === h.name && !g.old && (h.draining === "yes" || g.state !== "off"));
+    if (!left.length) continue;
+
+    const stuck = left.find(obstacleOf), first = stuck ?? left[0];
+    const all = names([first, ...left.filter((g) => g !== first)].map((g) => g.name));
+    add(stuck ? "warn" : "info", h.name, `is ${h.draining === "yes" ? "being " : ""}drained, and still has ${many(left.length, "guest")}: ${all}.`,
+      `\`violin explain ${first.name}\` on ${h.name}`, stuck && `${stuck.name} can't migrate: ${obstacleOf(stuck)}.`);
+  }
+}
+
+function ofLost(hosts, lost, add) {
+  for (const h of hosts) {
+    const its = lost.filter((g) => g.host === h.name).map((g) => g.name).sort(order);
+    if (its.length)
+      add("info", h.name, `is back without ${many(its.length, "guest")} that ran there: ${names(its, 8)}.`, `\`xl create\` on ${h.name}`,
+        "Violin starts only the guests that it keeps.");
+  }
+}
+
+// Members that aren't alive or have told nothing have a note already. A silent partner's hosts need none of their own.
+function ofUnlisted(answer, hosts, add) {
+  const missing = answer.roster?.missing ?? [];
+  const isNoted = (name) => answer.guests?.silent.includes(name) || hosts.some((h) => h.name === name && !h.alive);
+  const isOfSilentPartner = (m) => m.host !== m.domain && missing.some((other) => other.host === m.domain);
+  const needsNote = (m) => (m.domain ? !isOfSilentPartner(m) : m.why !== "is absent" && !isNoted(m.host));
+  for (const m of missing.filter(needsNote)) add("warn", m.host, `${m.why}, so its guests are not known.`, "`violin guests --all`");
+}
+
+function ofTakeovers(over, hosts, add) {
   const taken = over.filter((x) => x.kind === "takeover");
   for (const host of new Set(taken.map((x) => x.from))) {
     const its = taken.filter((x) => x.from === host), guests = [...new Set(its.map((x) => x.guest))].sort(order);
-    add("info", host, `fell silent in the past day, and other hosts took over ${many(guests.length, "guest")}: ${names(guests)}.`,
+    const back = hosts.some((h) => h.name === host && h.current) ? " It is back." : "";
+    add("earlier", host, `fell silent in the past day, and other hosts took over ${many(guests.length, "guest")}: ${names(guests)}.${back}`,
       `\`violin history --kind protect\` on ${its[0].to}`);
   }
 }
@@ -230,16 +257,19 @@ function ofProtection(environments, add) {
 }
 
 // The parts of an answer that a busy peer may leave out.
-const PARTS = { guests: "the guests' load", news: "warnings and migrations", protection: "protection", environments: "environments", absent: "absent hosts" };
+const PARTS = { roster: "guests", guests: "their load", news: "warnings and migrations", protection: "protection", environments: "environments", absent: "absent hosts" };
 
-function attention(answer, hosts, guests, moves, over) {
+function attention(answer, hosts, guests, lost, moves, over) {
   const found = [];
   const add = (level, subject, text, command, detail) => found.push({ key: `${level}\n${subject}\n${text}\n${command}\n${detail}`, level, subject, text, command, detail });
   for (const m of moves)
     if (m.undecided) add("bad", m.guest, `is suspended between ${m.from} and ${m.to}, and waits for your decision.`, `\`violin handover list\` on ${m.from}`, m.why);
   ofHosts(hosts, add);
   ofGuests(guests, add);
-  ofTakeovers(over, add);
+  ofLost(hosts, lost, add);
+  ofDrains(hosts, guests, add);
+  ofUnlisted(answer, hosts, add);
+  ofTakeovers(over, hosts, add);
   ofProtection(answer.protection?.environments ?? [], add);
   const suggest = hosts.filter((h) => h.news?.suggestions);
   const suggestions = suggest.reduce((n, h) => n + h.news.suggestions, 0);
@@ -249,15 +279,23 @@ function attention(answer, hosts, guests, moves, over) {
   if (silent.length) add("info", names(silent), "did not tell everything: busy, just started, or of an earlier version.");
   const refused = Object.keys(PARTS).filter((part) => !answer[part]).map((part) => PARTS[part]);
   if (refused.length) add("warn", answer.status.host, `did not tell of ${refused.join(", ")}, so this page is incomplete.`);
-  if (answer.guests?.unasked) add("info", "This page", `has no guests of ${many(answer.guests.unasked, "further host")}: it asks 64 hosts.`);
-  const rank = { bad: 0, warn: 1, info: 2 };
+  if (answer.guests?.unasked) add("info", "This page", `lacks the warnings and the guests' load of ${many(answer.guests.unasked, "further host")}: it asks 64 hosts.`);
+  const rank = { bad: 0, warn: 1, info: 2, earlier: 3 };
   return found.sort((a, b) => rank[a.level] - rank[b.level]);
+}
+
+// Whose guests the list lacks, and why. all: that may be any host's.
+function unlistedOf({ roster }, stalled) {
+  if (!roster) return [{ host: "the domain", why: "could not be asked", all: true }];
+  const unasked = roster.unasked ? [{ host: many(roster.unasked, "further host"), why: "can't be asked", all: true }] : [];
+  return [...roster.missing, ...[...stalled].map((host) => ({ host, why: "gets no answer from its agent" })), ...unasked];
 }
 
 // What the page shows, from one answer and the migrations that are remembered.
 export function combine(answer) {
-  const hosts = hostsOf(answer);
-  const guests = guestsOf(hosts);
+  const stalled = stalledOf(answer), hosts = hostsOf(answer, stalled);
+  const { listed, lost } = listGuests(answer, stalled);
+  const guests = guestsOf(answer, listed, hosts);
   const moves = migrating(answer.news), over = pastDay(answer.at);
   const protection = new Map((answer.protection?.guests ?? []).map((g) => [g.uuid, g]));
   const leftOut = new Map((answer.protection?.environments ?? []).map((e) => [e.name, new Set(e.left_out)]));
@@ -268,7 +306,7 @@ export function combine(answer) {
   return {
       at : answer.at,
       status : answer.status ?? {},
-      incomplete : !answer.guests || answer.guests.unasked > 0 || hosts.some((h) => !h.current && !h.sleep && !h.witness_only),
+      unlisted : unlistedOf(answer, stalled),
       hosts,
       guests,
       moves : moves.filter((m) => !m.undecided),
@@ -276,6 +314,6 @@ export function combine(answer) {
       protection : protectionOf(answer),
       past : over,
       step,
-      issues : attention(answer, hosts, guests, moves, over),
+      issues : attention(answer, hosts, guests, lost, moves, over),
   };
 }

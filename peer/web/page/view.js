@@ -1,6 +1,7 @@
 // Shows the model. All texts of hosts and guests are put in as text nodes, never as HTML.
-import { $, button, cpus, date, keep, make, memory, pastRow, percent, prose, put, span, time } from "/elements.js";
-import { openGuest, showGuest, stateOf } from "/guest.js";
+import { adjust, choose, chosen, onChoice } from "/choices.js";
+import { $, button, cpus, date, keep, make, memory, pastRow, percent, prose, put, putProse, span, time } from "/elements.js";
+import { showGuest, stateOf } from "/guest.js";
 import { drawLoad, peaks, together } from "/load.js";
 import { byName, many, names } from "/model.js";
 import { drawTimeline } from "/timeline.js";
@@ -30,7 +31,6 @@ function colour(environment) {
 }
 const dot = (environment) => make(`i.dot.${colour(environment)}`);
 
-let chosen = "";  // environment: only its guests are shown
 let trouble = null;  // why the page isn't live, as a sentence without its full stop
 
 // ---- head ----
@@ -44,12 +44,12 @@ const troubleAt = (host) => `${trouble.replace("this host", () => host)}.`;
 // m is null before the first answer.
 function showLive(m) {
   const text = !m ? "No answer" : trouble ? `${troubleAt(m.status.host)} This is how it was at ${shownAt(m)}.` : `Live from ${m.status.host}`;
-  const warnings = m?.issues.filter((i) => i.level !== "info").length;
+  const warnings = m?.issues.filter((i) => i.level === "bad" || i.level === "warn").length;
   const mark = trouble ? "Not live – " : warnings ? `(${warnings}) ` : "";
 
   document.title = `${mark}${m ? `${m.status.domain} – ` : ""}Violin`;
   document.body.classList.toggle("old", Boolean(trouble));
-  for (const line of [$("live"), $("guest-live")]) keep(line, [text], (t) => t, (t) => make("span", ...prose(t)));
+  for (const line of [$("live"), $("guest-live")]) putProse(line, text);
   $("live").className = trouble ? "bad" : "good";
   $("guest-live").hidden = !trouble;
 }
@@ -70,9 +70,10 @@ function hostsFigure(m) {
 }
 
 function guestsFigure(m) {
-  const unknown = m.hosts.filter((h) => !h.current && !h.sleep && !h.witness_only).map((h) => h.name);
-  const without = unknown.length ? `, without those of ${names(unknown, 2)}` : "";
-  return [`${sum(m.hosts, (h) => h.count)}`, `in ${many(m.environments.length, "environment")}${without}`];
+  const told = m.guests.filter((g) => !g.old), off = told.filter((g) => g.state === "off").length;
+  const notes = [`in ${many(m.environments.length, "environment")}`, off && `${off} off`,
+    m.unlisted.length && `without those of ${names(m.unlisted.map((x) => x.host), 2)}`];
+  return [`${told.length}`, notes.filter(Boolean).join(", ")];
 }
 
 function showFigures(m) {
@@ -100,11 +101,11 @@ function issuesOf(m) {
     return [{ key: text, level: "bad", subject: "Not live.", text }, ...m.issues];
   }
   const well = { key: "well", level: "good", subject: "All is well.", text: "Every awake host answers, and no guest lacks anything." };
-  return m.issues.length ? m.issues : [well];
+  return m.issues.every((i) => i.level === "earlier") ? [well, ...m.issues] : m.issues;
 }
 
 function showIssues(issues) {
-  const words = { bad: "Serious", warn: "Warning", info: "Note", good: "Good" };
+  const words = { bad: "Serious", warn: "Warning", info: "Note", earlier: "Earlier", good: "Good" };
   keep($("issues"), fold("issues", issues), (i) => i.key, (i) =>
     make(`li.${i.level}`, make("span.level", words[i.level]), make("p", make("bdi.name", i.subject), " ", ...prose(i.text)),
       i.command && make("span.command", ...prose(i.command)), i.detail && make("p.note", ...prose(i.detail))));
@@ -130,10 +131,10 @@ function showProtection(environments) {
   const facts = (e) => [e.since && `Since ${date(e.since)}.`, e.witnesses && `Witnesses: ${e.witnesses}.`, e.standbys && `Standbys: ${e.standbys}.`,
     e.leftOut && `Left out on purpose: ${e.leftOut}.`]
     .filter(Boolean).join(" ");
-  const rows = fold("protected", environments, (e) => (e.name === chosen ? 0 : e.holds ? 2 : 1));
+  const rows = fold("protected", environments, (e) => (e.name === chosen.environment ? 0 : e.holds ? 2 : 1));
   $("protection").hidden = !environments.length;
   keep($("protected"), rows, (e) => [e.id, e.summary, facts(e), ...e.missing].join("\n"), (e) =>
-    make(e.holds ? "li.holds" : "li", make("p", make("bdi.name", e.name), ` ${e.summary}.`),
+    make(e.holds ? "li.holds" : "li", make("p", make("bdi.name", e.name), ...prose(` ${e.summary}.`)),
       make("p.note", facts(e)), ...e.missing.map((text) => make("p.note", ...prose(text)))));
 }
 
@@ -166,20 +167,21 @@ const BADGES = [
   [(h) => h.sleep, "asleep", "quiet"], [(h) => h.sleep?.waking, "being woken", "info"], [(h) => h.sleep?.failed, "did not wake", "warn"],
 ];
 
-function updateHost(e, h) {
+// count: of its guests, if it is known.
+function updateHost(e, h, count) {
   const used = (h.memoryAll ?? 0) - (h.memoryFree ?? 0), whole = h.memoryAll || 1;
-  const parts = (h.current && h.guests ? h.guests : []).map((g) => ({ key: g.uuid, env: g.environment, name: g.name, share: g.memory_mib / whole, moving: g.moving }));
+  const parts = (h.loads ?? []).map((g) => ({ key: g.uuid, env: g.environment, name: g.name, share: g.memory_mib / whole, moving: g.moving }));
   parts.sort((a, b) => (a.env === b.env ? byName(a, b) : a.env < b.env ? -1 : 1));
   const rest = used / whole - sum(parts, (p) => p.share);
-  if (rest > 0.005) parts.push({ key: "rest", name: h.guests ? "dom0, the reserve, and arriving guests" : "in use", share: rest });
+  if (rest > 0.005) parts.push({ key: "rest", name: h.loads ? "dom0, the reserve, and arriving guests" : "in use", share: rest });
   e.classList.toggle("away", !h.current);
   keep(e.querySelector(".badges"), BADGES.filter((b) => b[0](h)), (b) => b[1], (b) => make(`li.${b[2]}`, b[1]));
-  keep(e.querySelector(".memory"), parts, (p) => p.key, (p) => make(`i.${p.env ? colour(p.env) : "rest"}`), (i, p) => {
+  keep(e.querySelector(".memory"), parts, (p) => `${p.key} ${p.env}`, (p) => make(`i.${p.env ? colour(p.env) : "rest"}`), (i, p) => {
     i.style.width = `${100 * Math.min(p.share, 1)}%`;
     i.title = p.name;
     i.classList.toggle("moving", Boolean(p.moving));
     i.classList.toggle("thin", p.share < 0.012);  // a line between such parts would hide them
-    i.classList.toggle("other", Boolean(chosen) && p.env !== chosen);
+    i.classList.toggle("other", Boolean(chosen.environment) && p.env !== chosen.environment);
   });
   const wanted = percent(h.cpu ?? 0, h.cpuAll);
   const cpu = e.querySelector(".cpu").firstElementChild;
@@ -196,17 +198,19 @@ function updateHost(e, h) {
   const otherwise = h.witness_only ? "none for guests" : "not known";
   put(ram, h.memoryAll ? `${memory(used)} of ${memory(h.memoryAll)}` : otherwise);
   put(cores, h.cpuAll ? `${cpus(h.cpu ?? 0)} of ${cpus(h.cpuAll)}` : otherwise);
-  put(e.querySelector(".count"), h.count != null ? `${h.count} guest${h.count === 1 ? "" : "s"}` : "");
+  put(e.querySelector(".count"), count == null ? "" : many(count, "guest"));
 }
 
-function showHosts(hosts) {
-  keep($("host-list"), fold("hosts", hosts, (h) => (h.current || h.sleep ? 1 : 0)), (h) => h.id, (h) => {
-    const name = button("name", () => choose(h.name), make("bdi", h.name));
+function showHosts({ hosts, guests, unlisted }) {
+  const isKnown = (h) => h.current && !unlisted.some((x) => x.host === h.name || x.all);
+  const count = (h) => (isKnown(h) ? guests.filter((g) => g.host === h.name).length : null);
+  keep($("host-list"), fold("hosts", hosts, (h) => (h.current || h.sleep ? 1 : 0)), (h) => `${h.id} ${h.name}`, (h) => {
+    const name = button("name", () => showOnly({ host: h.name }), make("bdi", h.name));
     name.title = "Show its guests";
     return make("li.host", make("h3", name), make("ul.badges"), make("span.count.note"),
       make("dl", make("dt", "Memory"), make("dd"), make("div.meter.memory"), make("dt", "CPU wanted"), make("dd"),
         make("div.meter.cpu", make("i"))));
-  }, updateHost);
+  }, (e, h) => updateHost(e, h, count(h)));
 }
 
 // ---- the past day ----
@@ -215,7 +219,7 @@ function showLoad(m) {
   const told = m.hosts.filter((h) => h.load.length), choice = $("load-of");
   $("load").hidden = !told.length;
   if (!told.length) return;
-  keep(choice, [{ id: "", name: "all hosts" }, ...told], (h) => h.id, (h) => new Option(h.name, h.id));
+  keep(choice, [{ id: "", name: "all hosts" }, ...told], (h) => h.id, (h) => new Option("", h.id), (option, h) => put(option, h.name));
   const steps = together(told.filter((h) => !choice.value || h.id === choice.value));
   const missing = choice.value ? [] : m.hosts.filter((h) => !h.load.length && !h.witness_only).map((h) => h.name);
   drawLoad($("curves"), steps, m.step, m.at);
@@ -224,7 +228,7 @@ function showLoad(m) {
 
 function showPast(m) {
   drawTimeline($("timeline"), m, (key) => {
-    unfolded.add("past");
+    unfolded.add("earlier");
     render();
     const row = [...$("past").children].find((e) => e.dataset.key === key);
     row?.scrollIntoView({ block: "center" });
@@ -236,68 +240,100 @@ function showPast(m) {
 
 // ---- guests ----
 
-let sorted = "name", downwards = false;
+function urgencyOf(g) {
+  if (stateOf(g)[1] === "warn" || g.old) return 0;
+  if (g.state === "migrating") return 1;
+  if (g.state !== "running") return 2;
+  return g.movable === false ? 3 : 4;
+}
 
-const SORTS = {
-    name : (g) => g.name,
-    environment : (g) => g.environment ?? "",
-    host : (g) => g.host,
-    memory : (g) => -g.memory_mib,
-    cpu : (g) => -g.wants_pct,
-    note : (g) => (g.short_of || g.old || g.protection?.holds === false ? 0
-                   : g.moving                                           ? 1
-                   : !g.running                                         ? 2
-                   : g.movable                                          ? 4
-                                                                        : 3),
-};
+const SORTS = new Map(Object.entries({
+  name: (g) => g.name,
+  environment: (g) => g.environment ?? "",
+  host: (g) => g.host,
+  memory: (g) => g.memory_mib ?? -1,
+  cpu: (g) => g.wants_pct ?? -1,
+  note: urgencyOf,
+}));
 
 function inOrder(guests) {
-  const of = SORTS[sorted], sign = downwards ? -1 : 1;
+  const of = SORTS.get(chosen.sort) ?? SORTS.get("name"), sign = chosen.order === "descending" ? -1 : 1;
   return guests.toSorted((a, b) => {
     const x = of(a), y = of(b);
     return sign * (typeof x === "number" ? x - y : byName({ name: x }, { name: y })) || byName(a, b);
   });
 }
 
-function showGuests(m) {
-  const words = $("filter").value.toLowerCase().split(/\s+/).filter(Boolean);
-  const all = inOrder(m.guests.filter((g) => (!chosen || g.environment === chosen) &&
-    words.every((w) => [g.name, g.environment ?? "", g.host].some((t) => t.toLowerCase().includes(w)))));
-  const rows = fold("guests", all);
-  keep($("guest-rows"), rows, (g) => g.uuid, (g) => {
-    const name = button("guest", () => openGuest(model, g.uuid), make("bdi.name", g.name));
-    name.setAttribute("aria-haspopup", "dialog");
-    const row = make("tr", make("th", name), make("td.env", g.environment && dot(g.environment), make("bdi", g.environment ?? "–")),
-      make("td.at", make("bdi")), make("td.number"), make("td.number"), make("td.state"));
-    row.firstChild.scope = "row";
-    return row;
-  }, (row, g) => {
-    const [text, level] = stateOf(g), [, , host, ram, cpu, state] = row.children;
-    if (host.textContent !== g.host) {
-      if (host.textContent) host.animate?.([{ background: "var(--mark)" }, {}], 4000);
-      put(host.firstChild, g.host);
-    }
-    put(ram, g.old ? "–" : memory(g.memory_mib));
-    put(cpu, g.old ? "–" : cpus(g.wants_pct));
-    put(state, text);
-    state.className = `state ${level}`;
-  });
-  $("no-guests").hidden = m.guests.length > 0;
-  $("guest-table").hidden = !m.guests.length;
-  put($("shown"), all.length === m.guests.length ? "" : `${all.length} of ${m.guests.length}${chosen && `, only ${chosen}`}`);
+function chosenGuests(guests) {
+  const words = chosen.filter.toLowerCase().split(/\s+/).filter(Boolean);
+  return guests
+    .filter((g) => !chosen.host || g.host === chosen.host)
+    .filter((g) => !chosen.environment || g.environment === chosen.environment)
+    .filter((g) => words.every((w) => [g.name, g.environment ?? "", g.host].some((t) => t.toLowerCase().includes(w))));
+}
+
+function guestRow(g) {
+  const name = button("guest", () => choose({ guest: g.key }), make("bdi.name"));
+  name.setAttribute("aria-haspopup", "dialog");
+  const row = make("tr", make("th", name), make("td.env"), make("td.at", make("bdi")), make("td.number"), make("td.number"), make("td.state"));
+  row.firstChild.scope = "row";
+  return row;
+}
+
+function updateGuest(row, g) {
+  const [text, level] = stateOf(g), [name, environment, host, ram, cpu, state] = row.children;
+  put(name.querySelector(".name"), g.name);
+  keep(environment, [g.environment ?? ""], (e) => e, (e) => make("span", e && dot(e), make("bdi", e || "–")));
+  if (host.textContent !== g.host) {
+    if (host.textContent) host.animate?.([{ background: "var(--mark)" }, {}], 4000);
+    put(host.firstChild, g.host);
+  }
+  put(ram, g.memory_mib == null ? "–" : memory(g.memory_mib));
+  put(cpu, g.wants_pct == null ? "–" : cpus(g.wants_pct));
+  putProse(state, text);
+  state.className = `state ${level}`;
+}
+
+function showChoices() {
+  const only = [chosen.environment && `in ${chosen.environment}`, chosen.host && `on ${chosen.host}`].filter(Boolean).join(" ");
+  if ($("filter").value !== chosen.filter) $("filter").value = chosen.filter;
+  $("only").hidden = !only;
+  put($("only").firstChild, `Only ${only}`);
   for (const b of document.querySelectorAll("[data-sort]"))
-    b.parentElement.setAttribute("aria-sort", b.dataset.sort !== sorted ? "none" : downwards ? "descending" : "ascending");
+    b.parentElement.setAttribute("aria-sort", b.dataset.sort === chosen.sort ? chosen.order : "none");
+}
+
+function showGuests(m) {
+  const all = inOrder(chosenGuests(m.guests));
+  const inUse = chosen.guest || document.activeElement.closest("tr")?.dataset.key;  // its row isn't folded away
+  keep($("guest-rows"), fold("guests", all, (g) => (g.key === inUse ? 0 : 1)), (g) => g.key, guestRow, updateGuest);
+
+  const unlisted = names(m.unlisted.map((x) => `${x.host} ${x.why}`));
+  put($("unlisted"), unlisted && `Guests may be missing here: ${unlisted}.`);
+  $("no-guests").hidden = m.guests.length > 0 || m.unlisted.length > 0;
+  $("guest-table").hidden = !m.guests.length;
+  $("no-match").hidden = all.length > 0;
+  put($("shown"), all.length === m.guests.length ? "" : `${all.length} of ${m.guests.length}`);
+  showChoices();
+}
+
+const EVERY_GUEST = { host: "", environment: "", filter: "" };
+
+function showOnly(which) {
+  choose({ ...EVERY_GUEST, ...which });
+  $("guests").scrollIntoView();
+  $("guests").focus({ preventScroll: true });
 }
 
 // Of many environments, the largest stay.
-function showEnvironments({ environments, incomplete }) {
-  const rows = fold("environments", environments, (e) => (e.name === chosen ? -Number.MAX_VALUE : -e.memory));
-  keep($("environments"), rows, (e) => e.name, (e) => button("env", () => {
-    chosen = chosen === e.name ? "" : e.name;
-    render();
-  }, dot(e.name), make("bdi", e.name), make("span.note")), (b, e) => {
-    put(b.lastChild, `${incomplete ? "at least " : ""}${many(e.guests, "guest")}, ${memory(e.memory)}`);
-    b.setAttribute("aria-pressed", chosen === e.name);
+function showEnvironments({ environments, unlisted }) {
+  const isChosen = (e) => e.name === chosen.environment;
+  const toggle = (e) => (isChosen(e) ? adjust({ environment: "" }) : showOnly({ environment: e.name }));
+  const rows = fold("environments", environments, (e) => (isChosen(e) ? -Number.MAX_VALUE : -e.memory));
+  keep($("environments"), rows, (e) => e.name, (e) => button("env", () => toggle(e), dot(e.name), make("bdi", e.name), make("span.note")), (b, e) => {
+    const size = `${many(e.guests, "guest")}, ${memory(e.memory)}`;
+    put(b.lastChild, !unlisted.length ? size : e.guests ? `at least ${size}` : "guests not known");
+    b.setAttribute("aria-pressed", isChosen(e));
   });
 }
 
@@ -317,7 +353,7 @@ function render() {
   showHead(model);
   showFigures(model);
   showMoves(model.moves);
-  showHosts(model.hosts);
+  showHosts(model);
   showProtection(model.protection);
   showReplicas(model.status.replicas ?? []);
   showLoad(model);
@@ -328,9 +364,11 @@ function render() {
 }
 
 export function show(m, why) {
+  const isFirst = !model;
   model = m;
   trouble = why;
   render();
+  if (isFirst) document.querySelector(":target")?.scrollIntoView();  // it was hidden when the browser looked for it
 }
 
 // What was shown stays, but grey.
@@ -340,15 +378,12 @@ export function showTrouble(why) {
   render();
 }
 
-function choose(host) {
-  $("filter").value = host;
-  chosen = "";
-  render();
-  $("guests").scrollIntoView();
-  $("filter").focus({ preventScroll: true });
-}
-
-$("filter").addEventListener("input", render);
+onChoice(render);
+$("filter").addEventListener("input", () => adjust({ filter: $("filter").value }));
+$("only").addEventListener("click", () => {
+  adjust({ host: "", environment: "" });
+  $("guests").focus({ preventScroll: true });
+});
 $("load-of").addEventListener("change", render);
 for (const list of Object.keys(FOLDS))
   $(`more-${list}`).addEventListener("click", (e) => {
@@ -359,9 +394,9 @@ for (const list of Object.keys(FOLDS))
   });
 for (const b of document.querySelectorAll("[data-sort]"))
   b.addEventListener("click", () => {
-    downwards = sorted === b.dataset.sort && !downwards;
-    sorted = b.dataset.sort;
-    render();
+    const sort = b.dataset.sort, isFigure = b.parentElement.classList.contains("number");
+    const descends = chosen.sort === sort ? chosen.order === "ascending" : isFigure;  // the largest come first
+    adjust({ sort, order: descends ? "descending" : "ascending" });
   });
 document.addEventListener("keydown", (e) => {
   if (e.key === "/" && !e.ctrlKey && !e.metaKey && !e.altKey && document.activeElement !== $("filter")) {
