@@ -10,17 +10,16 @@
  * that the descriptor has got everything.
  *
  * Somebody waits for a brief message, such as a guest for its write to a standby copy, and a pause
- * follows it. So both ends put off until that pause what they can. */
+ * follows it. So the sender puts off until that pause what it can. */
 #include "overlay/bulk/carrier_internal.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "overlay/session/keystream.h"
 #include "peer/base/err.h"
 
-#define BRIEF KEYSTREAM_MAX /* bytes */
+#define BRIEF (17 << 10) /* bytes: four blocks of a disk, and their headers */
 
 /* ---- sending ---- */
 
@@ -76,7 +75,6 @@ static void sender_waits(struct carrier *c, short tcp, short fd, int ms)
 
 static void await_descriptor(struct carrier *c)
 {
-    stream_prepare(c->stream, true);
     sender_waits(c, 0, POLLIN, -1);
 }
 
@@ -114,12 +112,6 @@ void plain_send_step(struct carrier *c)
 
 /* ---- receiving ---- */
 
-static bool await_connection(struct carrier *c)
-{
-    stream_prepare(c->stream, false);
-    return carrier_receive_patiently(c);
-}
-
 /* All that has come is written. */
 static void receive_more(struct carrier *c)
 {
@@ -132,7 +124,7 @@ static void receive_more(struct carrier *c)
         shutdown(c->fd, SHUT_WR);
         if (stream_end(c->stream))
             carrier_finish(c, VI_EIO, "the stream can't be encrypted");
-    } else if (!await_connection(c)) {
+    } else if (!carrier_receive_patiently(c)) {
         (void)carrier_wait(c, POLLIN, 0, -1);
     }
 }

@@ -6,7 +6,6 @@
 
 #include "overlay/session/aead.h"
 #include "overlay/session/hello.h"
-#include "overlay/session/keystream.h"
 #include "peer/base/err.h"
 
 #define PROLOGUE   "violin stream 1"
@@ -27,10 +26,8 @@ enum state { WAIT_INIT, WAIT_RESPONSE, WAIT_PURPOSE, OPEN, FAILED };
 
 struct direction {
     uint8_t key[NOISE_KEY];
-    struct aead_key aead;     /* made from `key` */
-    uint64_t n;               /* how many records have used this key */
-    struct keystream *ahead;  /* of the same key; NULL until it is first prepared */
-    size_t last, before_last; /* bytes of these records */
+    struct aead_key aead; /* made from `key` */
+    uint64_t n;           /* how many records have used this key */
     bool ended;
 };
 
@@ -54,37 +51,6 @@ struct stream {
     uint8_t *out; /* encrypted data that waits to be sent is from out_from to out_to */
     size_t out_from, out_to, out_cap;
 };
-
-/* ---- the cipher ------------------------------------------------------------------------------ */
-
-static void clear_keys(struct direction *d)
-{
-    aead_clear(&d->aead);
-    keystream_free(d->ahead);
-    d->ahead = NULL;
-}
-
-/* Returns the number of the next record, which has `len` bytes. */
-static uint64_t count_record(struct direction *d, size_t len)
-{
-    d->before_last = d->last;
-    d->last = len;
-    return d->n++;
-}
-
-/* Two records count, because a disk's writes and flushes may take turns. */
-void stream_prepare(struct stream *s, bool sending)
-{
-    struct direction *d = sending ? &s->tx : &s->rx;
-    size_t len = d->last > d->before_last ? d->last : d->before_last;
-
-    if (s->state != OPEN || s->cipher != NOISE_AESGCM || len > KEYSTREAM_MAX)
-        return;
-    if (!d->ahead)
-        d->ahead = keystream_new(d->key);
-    if (d->ahead)
-        keystream_make(d->ahead, d->n, len);
-}
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
@@ -127,7 +93,7 @@ static int rekey(struct direction *d, enum noise_cipher c, bool seal)
     /* Noise §4.2 REKEY: encrypt zeros with the greatest nonce. */
     int err = noise_seal(c, d->key, UINT64_MAX, NULL, 0, zeros, sizeof zeros, next);
 
-    clear_keys(d);
+    aead_clear(&d->aead);
     if (!err) {
         memcpy(d->key, next, NOISE_KEY);
         err = aead_init(&d->aead, c, d->key, seal);
@@ -140,21 +106,13 @@ static int rekey(struct direction *d, enum noise_cipher c, bool seal)
 /* Makes a record at p of `plain`, which may be p + 4. It isn't among what waits to be sent yet. */
 static int seal(struct stream *s, uint8_t *p, int kind, const uint8_t *plain, size_t len)
 {
-    uint64_t n = count_record(&s->tx, len);
     int err;
 
     p[0] = (uint8_t)len;
     p[1] = (uint8_t)(len >> 8);
     p[2] = (uint8_t)(len >> 16);
     p[3] = (uint8_t)kind;
-    if (keystream_covers(s->tx.ahead, n, len)) {
-        if (plain != p + 4)
-            memcpy(p + 4, plain, len);
-        err = keystream_seal(s->tx.ahead, n, p, 4, p + 4, len);
-    } else {
-        err = aead_seal_from(&s->tx.aead, n, p, 4, plain, p + 4, len);
-    }
-
+    err = aead_seal_from(&s->tx.aead, s->tx.n++, p, 4, plain, p + 4, len);
     if (!err && s->tx.n == STREAM_REKEY)
         err = rekey(&s->tx, s->cipher, true);
     if (err) /* what can't be encrypted must not be sent, and no number is used twice */
@@ -378,8 +336,8 @@ void stream_free(struct stream *s)
 {
     if (!s)
         return;
-    clear_keys(&s->tx);
-    clear_keys(&s->rx);
+    aead_clear(&s->tx.aead);
+    aead_clear(&s->rx.aead);
     if (s->in)
         sodium_memzero(s->in, IN_MAX);
     free(s->in);
@@ -449,10 +407,7 @@ static void record_whole(struct stream *s, struct stream_event *ev, uint8_t *p, 
 {
     uint8_t kind = p[3];
     const uint8_t *purpose = memchr(purpose_records, kind, sizeof purpose_records);
-    uint64_t n = count_record(&s->rx, len);
-    int err = keystream_covers(s->rx.ahead, n, len)
-                  ? keystream_open(s->rx.ahead, n, p, 4, p + 4, len + NOISE_TAG)
-                  : aead_open(&s->rx.aead, n, p, 4, p + 4, len + NOISE_TAG);
+    int err = aead_open(&s->rx.aead, s->rx.n++, p, 4, p + 4, len + NOISE_TAG);
 
     if (!err && s->rx.n == STREAM_REKEY)
         err = rekey(&s->rx, s->cipher, false);

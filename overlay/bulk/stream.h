@@ -92,10 +92,6 @@ int stream_note(struct stream *s, const void *data, size_t len);
 /* Ends our direction with an end marker. Returns 0, VI_EAGAIN or VI_ESTATE. */
 int stream_end(struct stream *s);
 
-/* For whoever is about to wait: does a part of the cipher's work for the next record in that
- * direction now, if the last ones were short. It changes no byte. */
-void stream_prepare(struct stream *s, bool sending);
-
 /* Returns the bytes to send on the connection, or NULL if there are none. They are valid until the
  * next call. Then report how many were sent. */
 const uint8_t *stream_pending(const struct stream *s, size_t *len);

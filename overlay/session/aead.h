@@ -1,21 +1,14 @@
 /* The AEADs of the data path and the bulk streams, which compute the key schedule only once. They
- * give the same bytes as noise.h. They use libcrypto, whose code for today's CPUs is about twice as
- * fast as libsodium's on datagrams (overlay/datapath/README.md), and three times as fast on a
- * stream's records. Everything else uses libsodium. */
+ * give the same bytes as noise.h. */
 #ifndef OVERLAY_AEAD_H
 #define OVERLAY_AEAD_H
 
 #include "overlay/session/noise.h"
-
-#define AEAD_NONCE 12
-
-struct evp_cipher_ctx_st;
-struct evp_cipher_st;
+#include "peer/base/cipher.h"
 
 /* One key in one direction, which one thread at a time may use. Set it to zero before use. */
 struct aead_key {
-    struct evp_cipher_ctx_st *ctx;
-    struct evp_cipher_st *copy; /* our copy of the cipher's table; may be NULL */
+    struct cipher *ctx;
     enum noise_cipher cipher;
 };
 

@@ -1,19 +1,17 @@
 /* See hash.h. */
 #include "xen/disks/hash.h"
 
-#include <openssl/evp.h>
 #include <sodium.h>
 
-#define NONCE 12
+#include "peer/base/cipher.h"
+
+_Static_assert(DISK_KEY == CIPHER_KEY && DISK_HASH == CIPHER_TAG, "a keyed hash is a tag of GCM");
 
 bool disk_hasher_set_key(struct disk_hasher *h, const uint8_t key[DISK_KEY])
 {
-    EVP_CIPHER_CTX *gmac = EVP_CIPHER_CTX_new();
-
-    if (!gmac || EVP_EncryptInit_ex(gmac, EVP_aes_256_gcm(), NULL, key, NULL) != 1) {
-        EVP_CIPHER_CTX_free(gmac);
+    struct cipher *gmac = cipher_new(CIPHER_AESGCM, key, true);
+    if (!gmac)
         return false;
-    }
 
     disk_hasher_clear(h);
     h->gmac = gmac;
@@ -22,20 +20,16 @@ bool disk_hasher_set_key(struct disk_hasher *h, const uint8_t key[DISK_KEY])
 
 void disk_hasher_clear(struct disk_hasher *h)
 {
-    EVP_CIPHER_CTX_free(h->gmac);
+    cipher_free(h->gmac);
     h->gmac = NULL;
 }
 
 /* The nonce never changes: equal contents must get equal hashes, and nothing is encrypted. */
-static bool gmac_of(EVP_CIPHER_CTX *gmac, uint8_t out[DISK_HASH], const uint8_t *data, size_t len)
+static bool gmac_of(struct cipher *gmac, uint8_t out[DISK_HASH], const uint8_t *data, size_t len)
 {
-    static const uint8_t nonce[NONCE];
-    int n;
+    static const uint8_t nonce[CIPHER_NONCE];
 
-    return EVP_EncryptInit_ex(gmac, NULL, NULL, NULL, nonce) == 1 &&
-           EVP_EncryptUpdate(gmac, NULL, &n, data, (int)len) == 1 &&
-           EVP_EncryptFinal_ex(gmac, out, &n) == 1 &&
-           EVP_CIPHER_CTX_ctrl(gmac, EVP_CTRL_AEAD_GET_TAG, DISK_HASH, out) == 1;
+    return cipher_seal(gmac, nonce, data, len, out, out, 0);
 }
 
 void disk_hash(const struct disk_hasher *h, uint8_t out[DISK_HASH], const uint8_t *data, size_t len)

@@ -11,10 +11,10 @@
 
 /* One thread at a time may use it. Zeros stand for one without a key. */
 struct disk_hasher {
-    struct evp_cipher_ctx_st *gmac;
+    struct cipher *gmac;
 };
 
-/* False: libcrypto can't, and h is as it was. */
+/* False: the cipher can't be set up, and h is as it was. */
 bool disk_hasher_set_key(struct disk_hasher *h, const uint8_t key[DISK_KEY]);
 void disk_hasher_clear(struct disk_hasher *h);
 

@@ -177,36 +177,6 @@ static void test_rekey(void **state)
     assert_int_equal(b.fails, 0);
 }
 
-/* Either end prepares or doesn't, for records of changing sizes, and across a change of keys. */
-static void test_prepared(void **state)
-{
-    static const size_t sizes[] = {4124, 28, 4124, 4124, 8220, 16, STREAM_RECORD, 17};
-    static uint8_t data[STREAM_RECORD];
-    uint64_t hash = 0;
-    size_t used;
-
-    (void)state;
-    vi_rng_bytes(&rng, data, sizeof data);
-    stream_prepare(a.s, true); /* too early */
-    pump(1000);
-    for (unsigned i = 0; i < STREAM_REKEY + 100; i++) {
-        uint8_t dice;
-        vi_rng_bytes(&rng, &dice, 1);
-        size_t n = i < 1000 ? sizes[dice % 8] : 1;
-
-        if (i >= STREAM_REKEY - 10 || dice & 0x10)
-            stream_prepare(a.s, true);
-        if (i < STREAM_REKEY - 10 && dice & 0x20)
-            stream_prepare(b.s, false);
-        assert_int_equal(stream_write(a.s, data, n, &used), 0);
-        for (size_t k = 0; k < n; k++)
-            hash = hash * 31 + data[k];
-        pump(65536);
-    }
-    assert_int_equal(b.fails, 0);
-    assert_true(b.hash == hash);
-}
-
 static void test_cut_short(void **state)
 {
     struct stream_event ev;
@@ -271,9 +241,8 @@ static void test_strangers(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {T(test_whole),    T(test_back_pressure), T(test_rekey),
-                                       T(test_prepared), T(test_cut_short),     T(test_altered),
-                                       T(test_strangers)};
+    const struct CMUnitTest tests[] = {T(test_whole),     T(test_back_pressure), T(test_rekey),
+                                       T(test_cut_short), T(test_altered),       T(test_strangers)};
 
     if (sodium_init() < 0)
         return 2;

@@ -99,7 +99,7 @@ bool round_expect(struct round_line *l, enum round_kind kind)
 bool round_use_key(struct round_line *l, const uint8_t key[DISK_KEY])
 {
     return disk_hasher_set_key(&l->hasher, key) ||
-           round_fail(l, VI_EUNSUPPORTED, "libcrypto offers no AES-GCM");
+           round_fail(l, VI_EUNSUPPORTED, "AES-GCM can't be set up");
 }
 
 /* ---- ranges */
