@@ -133,9 +133,7 @@ static void tidy(struct fetching *f)
     if (f->look)
         image_look_cancel(f->look);
     f->look = NULL;
-    if (f->fd >= 0)
-        close(f->fd);
-    f->fd = -1;
+    image_part_close(&f->part);
     image_list_release(f->list);
     f->list = NULL;
     image_fetch_free(f->core);
@@ -211,7 +209,6 @@ int image_get(struct daemon *d, const uint8_t hash[IMAGE_HASH], const char *name
     }
     memset(f, 0, sizeof *f);
     f->d = d;
-    f->fd = -1;
     LIST_INIT(&f->coming);
     memcpy(f->hash, hash, IMAGE_HASH);
     snprintf(f->name, sizeof f->name, "%s", name ? name : "");
@@ -278,8 +275,7 @@ void image_get_free(struct daemon *d)
         struct fetching *f = &d->images->fetch[i];
         image_fetch_free(f->core);
         image_list_release(f->list);
-        if (f->used && f->fd >= 0)
-            close(f->fd);
+        image_part_close(&f->part);
     }
 }
 

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "peer/base/err.h"
 #include "peer/base/thread.h"
@@ -43,7 +42,8 @@ struct job {
     struct image_list *list;
     char folder[CONFIG_TEXT];
     uint8_t hash[IMAGE_HASH];
-    int fd, err;
+    struct image_part part;
+    int err;
     char why[IMAGE_WHY];
     uint32_t chunk;
     uint8_t *data; /* a chunk's bytes; or one byte for each chunk: is it there? */
@@ -68,17 +68,16 @@ static void on_work(uv_work_t *req)
             (void)image_store_remove(j->folder, j->remove[i]);
         break;
     case WORK_OPEN:
-        j->fd = image_part_open(j->folder, j->hash, j->list->bytes, j->list->len, j->data, j->why,
-                                sizeof j->why);
+        j->err = image_part_open(&j->part, j->folder, j->hash, j->list->bytes, j->list->len,
+                                 j->data, j->why, sizeof j->why);
         break;
     case WORK_CHUNK:
-        j->err =
-            image_part_put(j->fd, j->list->bytes, j->chunk, j->data, j->len, j->why, sizeof j->why);
+        j->err = image_part_put(&j->part, j->list->bytes, j->chunk, j->data, j->len, j->why,
+                                sizeof j->why);
         break;
     case WORK_DISCARD: image_part_remove(j->folder, j->hash); break;
     case WORK_FINISH:
-        j->err =
-            image_part_finish(j->folder, j->hash, j->fd, j->size, &j->file, j->why, sizeof j->why);
+        j->err = image_part_finish(&j->part, j->folder, j->hash, &j->file, j->why, sizeof j->why);
         break;
     }
 }
@@ -93,7 +92,7 @@ static struct job *job_new(struct fetching *f, enum image_work what)
     j->req.data = j;
     j->what = what;
     j->f = f;
-    j->fd = f->fd;
+    j->part = f->part;
     snprintf(j->folder, sizeof j->folder, "%s", f->d->cfg.image_cache);
     memcpy(j->hash, f->hash, IMAGE_HASH);
     if (f->list) {
@@ -160,12 +159,10 @@ static void room_known(struct job *j)
 static void part_opened(struct job *j)
 {
     struct fetching *f = j->f;
-    struct image_event ev = {
-        .kind = IMAGE_EV_KEPT, .kept = j->data, .err = j->fd < 0 ? j->fd : 0, .why = j->why};
-    if (j->fd >= 0) {
-        if (f->fd >= 0)
-            close(f->fd);
-        f->fd = j->fd;
+    struct image_event ev = {.kind = IMAGE_EV_KEPT, .kept = j->data, .err = j->err, .why = j->why};
+    if (!j->err) {
+        image_part_close(&f->part);
+        f->part = j->part;
     }
     image_get_step(f, &ev);
 }

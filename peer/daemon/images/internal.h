@@ -83,11 +83,11 @@ struct fetching {
     struct image_source_view sources[IMAGE_SOURCES];
     unsigned n_sources;
     struct image_list *list;
-    int fd;            /* of the unfinished file; -1: not open */
-    unsigned jobs;     /* workers that use it now */
-    bool open_wanted;  /* the unfinished file is to be looked at when no worker uses it */
-    struct vi_id from; /* the host to ask first; zero: none */
-    struct vi_id env;  /* the environment whose hosts are asked next; zero: none */
+    struct image_part part; /* the unfinished file */
+    unsigned jobs;          /* workers that use it now */
+    bool open_wanted;       /* the unfinished file is to be looked at when no worker uses it */
+    struct vi_id from;      /* the host to ask first; zero: none */
+    struct vi_id env;       /* the environment whose hosts are asked next; zero: none */
     struct image_look *look;
     struct coming_list coming;
     vi_time ended;

@@ -16,6 +16,7 @@
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/daemon/images/digest.h"
 
 #define PATH_CAP (PATH_MAX + 512)
 
@@ -78,8 +79,8 @@ static int write_manifest(const char *folder, const uint8_t hash[IMAGE_HASH], co
     return file_replace(path, m, len, FILE_PUBLIC);
 }
 
-/* Reads a whole file of this size and computes its hash. If m isn't NULL, also fills in the hashes
- * of the chunks. */
+/* Reads a whole file of this size and computes its hash, and those of its chunks in the manifest m.
+ */
 static int read_through(int fd, uint64_t size, uint8_t hash[IMAGE_HASH], uint8_t *m,
                         struct image_progress *p)
 {
@@ -93,8 +94,7 @@ static int read_through(int fd, uint64_t size, uint8_t hash[IMAGE_HASH], uint8_t
         if (err)
             break;
         crypto_generichash_update(&st, buf, len);
-        if (m)
-            image_hash(buf, len, image_manifest_chunk(m, c));
+        image_hash(buf, len, image_manifest_chunk(m, c));
         if (p)
             p->done += len;
         if (p && p->stop)
@@ -435,7 +435,8 @@ static bool in_hole(int fd, uint64_t at, uint32_t len)
     return data < 0 ? errno == ENXIO : (uint64_t)data >= at + len;
 }
 
-static int find_kept(int fd, const uint8_t *manifest, uint64_t size, uint8_t *kept)
+static int find_kept(const struct image_part *part, const uint8_t *manifest, uint64_t size,
+                     uint8_t *kept)
 {
     uint8_t *buf = malloc(IMAGE_CHUNK);
     if (!buf)
@@ -443,19 +444,21 @@ static int find_kept(int fd, const uint8_t *manifest, uint64_t size, uint8_t *ke
     for (uint32_t c = 0; c < image_chunks(size); c++) {
         uint64_t at = (uint64_t)c << IMAGE_CHUNK_SHIFT;
         uint32_t len = image_chunk_len(size, c);
-        kept[c] = !in_hole(fd, at, len) && file_read_all_at(fd, buf, len, at) &&
+        kept[c] = !in_hole(part->fd, at, len) && file_read_all_at(part->fd, buf, len, at) &&
                   image_chunk_good(manifest, c, buf, len);
+        if (kept[c])
+            image_digest_add(part->digest, c, buf);
     }
     free(buf);
     return 0;
 }
 
-int image_part_open(const char *folder, const uint8_t hash[IMAGE_HASH], const uint8_t *manifest,
-                    size_t len, uint8_t *kept, char *why, size_t cap)
+int image_part_open(struct image_part *part, const char *folder, const uint8_t hash[IMAGE_HASH],
+                    const uint8_t *manifest, size_t len, uint8_t *kept, char *why, size_t cap)
 {
     char path[PATH_CAP];
     uint64_t size;
-    int fd, err;
+    int fd;
     path_of(path, folder, hash, ".", ".part");
     if (image_manifest_check(manifest, len, &size))
         return VI_EPROTO;
@@ -466,40 +469,52 @@ int image_part_open(const char *folder, const uint8_t hash[IMAGE_HASH], const ui
             close(fd);
         return VI_EIO;
     }
-    err = find_kept(fd, manifest, size, kept);
-    if (!err)
-        return fd;
+    *part = (struct image_part){.fd = fd, .digest = image_digest_new(fd, size)};
+    if (!part->digest)
+        close(fd);
+    else if (!find_kept(part, manifest, size, kept))
+        return 0;
     snprintf(why, cap, "out of memory");
-    close(fd);
-    return err;
+    image_part_close(part);
+    return VI_ENOMEM;
 }
 
-int image_part_put(int fd, const uint8_t *manifest, uint32_t chunk, const uint8_t *data, size_t len,
-                   char *why, size_t cap)
+void image_part_close(struct image_part *part)
+{
+    if (part->digest)
+        close(part->fd);
+    image_digest_free(part->digest);
+    *part = (struct image_part){0};
+}
+
+int image_part_put(const struct image_part *part, const uint8_t *manifest, uint32_t chunk,
+                   const uint8_t *data, size_t len, char *why, size_t cap)
 {
     if (!image_chunk_good(manifest, chunk, data, len))
         return VI_EAUTH;
-    if (file_write_all_at(fd, data, len, (uint64_t)chunk << IMAGE_CHUNK_SHIFT))
+    if (file_write_all_at(part->fd, data, len, (uint64_t)chunk << IMAGE_CHUNK_SHIFT)) {
+        image_digest_add(part->digest, chunk, data);
         return 0;
+    }
     say(why, cap, "image-cache");
     return VI_EIO;
 }
 
-int image_part_finish(const char *folder, const uint8_t hash[IMAGE_HASH], int fd, uint64_t size,
-                      struct image_file *f, char *why, size_t cap)
+int image_part_finish(const struct image_part *part, const char *folder,
+                      const uint8_t hash[IMAGE_HASH], struct image_file *f, char *why, size_t cap)
 {
     char path[PATH_CAP], to[PATH_CAP];
     uint8_t is[IMAGE_HASH], *m;
     struct stat st;
     size_t len;
-    int err = read_through(fd, size, is, NULL, NULL);
+    int err = image_digest_finish(part->digest, is);
     if (!err && memcmp(is, hash, IMAGE_HASH))
         return VI_EAUTH;
     path_of(path, folder, hash, ".", ".part");
     path_of(to, folder, hash, "", "");
     if (!err)
-        err = settle(folder, fd, path, to);
-    if (err || fstat(fd, &st)) {
+        err = settle(folder, part->fd, path, to);
+    if (err || fstat(part->fd, &st)) {
         say(why, cap, path);
         return VI_EIO;
     }

@@ -1,6 +1,6 @@
 /* Image files on the disk: in the cache folder, which the peer writes, and in the folders of
  * `image-dirs`, which it only reads. These functions block, so worker threads call them. They share
- * no state.
+ * no state but an open download.
  *
  *   HEX             a complete image, named by its hash, with mode 0444
  *   .HEX.manifest   the hashes of its chunks, also while it is being downloaded
@@ -81,17 +81,26 @@ int image_store_copy(const char *folder, const char *path, uint64_t size, struct
                      struct image_progress *p, char *why, size_t cap);
 
 /* ---- unfinished downloads ---- */
+/* The open file of a download. All zeros, it is closed. Worker threads may have copies of it. */
+struct image_part {
+    int fd;
+    struct image_digest *digest;
+};
+
 /* Opens or creates the file of a download with this manifest. kept has a byte for each chunk: 1 if
- * the chunk is there and right, otherwise 0. Returns a descriptor, or a vi_err with why. */
-int image_part_open(const char *folder, const uint8_t hash[IMAGE_HASH], const uint8_t *manifest,
-                    size_t len, uint8_t *kept, char *why, size_t cap);
-/* Tests a chunk and writes it. Returns 0, VI_EAUTH if its hash is wrong, or VI_EIO with why. */
-int image_part_put(int fd, const uint8_t *manifest, uint32_t chunk, const uint8_t *data, size_t len,
-                   char *why, size_t cap);
+ * the chunk is there and right, otherwise 0. Returns 0, or a vi_err with why. */
+int image_part_open(struct image_part *part, const char *folder, const uint8_t hash[IMAGE_HASH],
+                    const uint8_t *manifest, size_t len, uint8_t *kept, char *why, size_t cap);
+/* It may be called again. */
+void image_part_close(struct image_part *part);
+/* Tests a chunk and writes it; several threads may do so at once. The manifest is the one that the
+ * part was opened with. Returns 0, VI_EAUTH if the chunk's hash is wrong, or VI_EIO with why. */
+int image_part_put(const struct image_part *part, const uint8_t *manifest, uint32_t chunk,
+                   const uint8_t *data, size_t len, char *why, size_t cap);
 /* Tests the hash of the whole file. If it is right, makes the file a complete image, syncs it to
  * the disk and fills in *f. Returns 0, VI_EAUTH if the hash is wrong, or VI_EIO with why. */
-int image_part_finish(const char *folder, const uint8_t hash[IMAGE_HASH], int fd, uint64_t size,
-                      struct image_file *f, char *why, size_t cap);
+int image_part_finish(const struct image_part *part, const char *folder,
+                      const uint8_t hash[IMAGE_HASH], struct image_file *f, char *why, size_t cap);
 void image_part_remove(const char *folder, const uint8_t hash[IMAGE_HASH]);
 
 /* ---- room ---- */

@@ -181,10 +181,18 @@ static uint8_t *manifest_of(uint8_t hash[IMAGE_HASH], size_t *len)
     return m;
 }
 
-static int put(int fd, const uint8_t *m, uint32_t c)
+static struct image_part open_part(const uint8_t hash[IMAGE_HASH], const uint8_t *m, size_t len,
+                                   uint8_t *kept)
 {
-    return image_part_put(fd, m, c, bytes + (size_t)c * IMAGE_CHUNK, image_chunk_len(SIZE, c), why,
-                          sizeof why);
+    struct image_part part;
+    assert_int_equal(image_part_open(&part, cache, hash, m, len, kept, why, sizeof why), 0);
+    return part;
+}
+
+static int put(const struct image_part *part, const uint8_t *m, uint32_t c)
+{
+    return image_part_put(part, m, c, bytes + (size_t)c * IMAGE_CHUNK, image_chunk_len(SIZE, c),
+                          why, sizeof why);
 }
 
 static void fetched_and_resumed(void **unused)
@@ -193,27 +201,26 @@ static void fetched_and_resumed(void **unused)
     struct image_file f;
     size_t len;
     uint8_t *m = manifest_of(hash, &len);
-    int fd = image_part_open(cache, hash, m, len, kept, why, sizeof why);
+    struct image_part part = open_part(hash, m, len, kept);
     (void)unused;
-    assert_true(fd >= 0);
     assert_memory_equal(kept, ((uint8_t[]){0, 0, 0, 0}), 4);
-    assert_int_equal(put(fd, m, 2), 0);
-    assert_int_equal(put(fd, m, 3), 0);
+    assert_int_equal(put(&part, m, 2), 0);
+    assert_int_equal(put(&part, m, 3), 0);
     bytes[5]++;
-    assert_int_equal(put(fd, m, 0), VI_EAUTH);
+    assert_int_equal(put(&part, m, 0), VI_EAUTH);
     bytes[5]--;
-    close(fd); /* killed */
+    image_part_close(&part); /* killed */
     assert_int_equal(scan(0), 0);
     assert_int_equal(n_parts, 1);
     assert_memory_equal(parts[0], hash, IMAGE_HASH);
-    fd = image_part_open(cache, hash, m, len, kept, why, sizeof why);
+    part = open_part(hash, m, len, kept);
     assert_memory_equal(kept, ((uint8_t[]){0, 0, 1, 1}), 4);
-    assert_int_equal(put(fd, m, 0), 0);
-    assert_int_equal(image_part_finish(cache, hash, fd, SIZE, &f, why, sizeof why),
+    assert_int_equal(put(&part, m, 0), 0);
+    assert_int_equal(image_part_finish(&part, cache, hash, &f, why, sizeof why),
                      VI_EAUTH); /* one is missing */
-    assert_int_equal(put(fd, m, 1), 0);
-    assert_int_equal(image_part_finish(cache, hash, fd, SIZE, &f, why, sizeof why), 0);
-    close(fd);
+    assert_int_equal(put(&part, m, 1), 0);
+    assert_int_equal(image_part_finish(&part, cache, hash, &f, why, sizeof why), 0);
+    image_part_close(&part);
     assert_true(exists(cache, "", hash, "") && !exists(cache, ".", hash, ".part"));
     assert_int_equal(f.size, SIZE);
     files[0] = f;
@@ -223,20 +230,48 @@ static void fetched_and_resumed(void **unused)
     free(m);
 }
 
+/* Each chunk is right under a false manifest. The download then goes on with the true one. */
+static void false_manifest(void **unused)
+{
+    uint8_t hash[IMAGE_HASH], kept[4];
+    struct image_file f;
+    size_t len;
+    uint8_t *m = manifest_of(hash, &len), *lie = malloc(len);
+    (void)unused;
+    bytes[IMAGE_CHUNK + 5]++;
+    memcpy(lie, m, len);
+    image_hash(bytes + IMAGE_CHUNK, IMAGE_CHUNK, image_manifest_chunk(lie, 1));
+    struct image_part part = open_part(hash, lie, len, kept);
+    for (uint32_t c = 0; c < 4; c++)
+        assert_int_equal(put(&part, lie, c), 0);
+    assert_int_equal(image_part_finish(&part, cache, hash, &f, why, sizeof why), VI_EAUTH);
+    assert_false(exists(cache, "", hash, ""));
+    image_part_close(&part);
+
+    bytes[IMAGE_CHUNK + 5]--;
+    part = open_part(hash, m, len, kept);
+    assert_memory_equal(kept, ((uint8_t[]){1, 0, 1, 1}), 4);
+    assert_int_equal(put(&part, m, 1), 0);
+    assert_int_equal(image_part_finish(&part, cache, hash, &f, why, sizeof why), 0);
+    image_part_close(&part);
+    free(lie);
+    free(m);
+}
+
 /* Half of a chunk was written when the power went: it isn't taken for one. */
 static void torn_chunk(void **unused)
 {
     uint8_t hash[IMAGE_HASH], kept[4];
     size_t len;
     uint8_t *m = manifest_of(hash, &len);
-    int fd = image_part_open(cache, hash, m, len, kept, why, sizeof why);
+    struct image_part part = open_part(hash, m, len, kept);
     (void)unused;
-    assert_int_equal(pwrite(fd, bytes, IMAGE_CHUNK / 2, 0), IMAGE_CHUNK / 2);
-    assert_int_equal(put(fd, m, 1), 0);
-    close(fd);
-    fd = image_part_open(cache, hash, m, len, kept, why, sizeof why);
+    assert_int_equal(pwrite(part.fd, bytes, IMAGE_CHUNK / 2, 0), IMAGE_CHUNK / 2);
+    assert_int_equal(put(&part, m, 1), 0);
+    image_part_close(&part);
+    part = open_part(hash, m, len, kept);
     assert_memory_equal(kept, ((uint8_t[]){0, 1, 0, 0}), 4);
-    close(fd);
+    image_part_close(&part);
     image_part_remove(cache, hash);
     assert_false(exists(cache, ".", hash, ".part") || exists(cache, ".", hash, ".manifest"));
     free(m);
@@ -247,11 +282,11 @@ static void full_disk(void **unused)
     uint8_t hash[IMAGE_HASH];
     size_t len;
     uint8_t *m = manifest_of(hash, &len);
-    int fd = open("/dev/full", O_WRONLY);
+    struct image_part part = {.fd = open("/dev/full", O_WRONLY)};
     (void)unused;
-    assert_int_equal(put(fd, m, 0), VI_EIO);
+    assert_int_equal(put(&part, m, 0), VI_EIO);
     assert_non_null(strstr(why, "No space left"));
-    close(fd);
+    close(part.fd);
     free(m);
 }
 
@@ -262,9 +297,9 @@ static void old_parts_go(void **unused)
     struct timespec old[2] = {{.tv_sec = 1000}, {.tv_sec = 1000}};
     size_t len;
     uint8_t *m = manifest_of(hash, &len);
-    int fd = image_part_open(cache, hash, m, len, kept, why, sizeof why);
+    struct image_part part = open_part(hash, m, len, kept);
     (void)unused;
-    close(fd);
+    image_part_close(&part);
     free(m);
     snprintf(path, sizeof path, "%s/.%s.part", cache, image_hash_format(hash, hex));
     assert_int_equal(utimensat(AT_FDCWD, path, old, 0), 0);
@@ -342,6 +377,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(manifest_made_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(looked_through, set_up, tear_down),
         cmocka_unit_test_setup_teardown(fetched_and_resumed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(false_manifest, set_up, tear_down),
         cmocka_unit_test_setup_teardown(torn_chunk, set_up, tear_down),
         cmocka_unit_test_setup_teardown(full_disk, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_parts_go, set_up, tear_down),
