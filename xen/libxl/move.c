@@ -433,6 +433,9 @@ static int start_checker(struct backend_op *op)
     if (pipe2(ends, O_CLOEXEC) < 0)
         return VI_EIO;
     op->pipe = ends[0];
+    /* With the default size, the child and libxl would wake each other four times for a chunk. */
+    (void)fcntl(op->pipe, F_SETPIPE_SZ, STREAM_CHECK_CHUNK);
+
     int gate = backend_early_choose(op, ends[1]);
     if (gate < 0) {
         close(ends[1]);

@@ -81,8 +81,9 @@ const char *stream_check_reason_name(enum stream_check_reason r);
  * take longer than STREAM_CHECK_GATE_S, it waits that long after each read, so that the stream
  * needs little CPU but doesn't time out. */
 #define STREAM_CHECK_GATE_S 2
-#define STREAM_CHECK_GATE   3      /* a descriptor */
-#define STREAM_CHECK_HOLD   "hold" /* the argument for `hold` */
+#define STREAM_CHECK_GATE   3           /* a descriptor */
+#define STREAM_CHECK_HOLD   "hold"      /* the argument for `hold` */
+#define STREAM_CHECK_CHUNK  (256 << 10) /* bytes that it reads and writes at once, at most */
 #define STREAM_CHECK_EXIT   64
 #define STREAM_CHECK_CUT    2
 int stream_check_main(int in, int out, bool hold, uint64_t gate_at);

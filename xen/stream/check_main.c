@@ -21,7 +21,6 @@
 #include "peer/base/file.h"
 #include "xen/stream/check.h"
 
-#define CHUNK  (256 << 10)
 #define NOBODY 65534
 
 struct gate {
@@ -103,7 +102,7 @@ static int hold_end(int in, int out, uint8_t *chunk, size_t len)
 
     if (!file_write_all(out, chunk, len - 1))
         return 1;
-    while ((n = read(in, chunk, CHUNK)) > 0 || (n < 0 && errno == EINTR))
+    while ((n = read(in, chunk, STREAM_CHECK_CHUNK)) > 0 || (n < 0 && errno == EINTR))
         ;
     return n == 0 && file_write_all(out, &last, 1) ? 0 : 1;
 }
@@ -129,7 +128,7 @@ static int walk(int in, int out, uint8_t *chunk, bool hold, uint64_t gate_at)
     stream_check_init(&s, 0);
     for (;;) {
         size_t used = 0;
-        ssize_t n = read(in, chunk, CHUNK);
+        ssize_t n = read(in, chunk, STREAM_CHECK_CHUNK);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
@@ -161,7 +160,7 @@ int stream_check_main(int in, int out, bool hold, uint64_t gate_at)
     if ((in != 0 && dup2(in, 0) < 0) || (out != 1 && dup2(out, 1) < 0))
         return 1;
     signal(SIGPIPE, SIG_IGN);
-    chunk = malloc(CHUNK);
+    chunk = malloc(STREAM_CHECK_CHUNK);
     if (!chunk || lock_up(gate_at > 0) < 0) {
         free(chunk);
         return 1;
