@@ -7,7 +7,7 @@ import adapt_images
 from facts import bridge, fact, follows, found, guest, know_each_other, settled, wait_for
 from images_debian import sh
 from saved import each
-from xenlab import JUMBO, OBSERVE, TimedHost, XenHost, XenLab
+from xenlab import DOM0_MEM, JUMBO, OBSERVE, TimedHost, XenHost, XenLab
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../disks"))
 import uml  # noqa: E402
@@ -30,7 +30,7 @@ lab = h1 = h2 = None
 
 
 class Host(TimedHost):
-    dom0_mem = 512
+    dom0_mem = DOM0_MEM + 64
 
 
 class Lab(XenLab):

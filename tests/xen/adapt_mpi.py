@@ -9,7 +9,7 @@ import time
 
 import adapt_images
 from facts import Scenes, bridge, card, fact, federated, follows, running, wait_for
-from xenlab import JUMBO, TimedHost, XenLab
+from xenlab import DOM0_MEM, JUMBO, TimedHost, XenLab
 
 JOB_SECONDS = int(os.environ.get("JOB_SECONDS", 500))  # of one job alone
 AIM_PCT = 35
@@ -41,7 +41,7 @@ lab = home = away = None
 
 
 class Host(TimedHost):
-    memory = 1536
+    memory = DOM0_MEM + 1088
     settings = {}
 
     def start_in(self, mode):

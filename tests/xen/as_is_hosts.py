@@ -16,7 +16,7 @@ import tempfile
 
 from as_is_images import AsIsImages
 from facts import wait_for
-from xenlab import JUMBO, XenHost, XenLab, die_with_parent
+from xenlab import DOM0_MEM, JUMBO, XenHost, XenLab, die_with_parent
 
 FILES = "/var/lib/xen/images"
 GROUP_MIB = 256
@@ -34,7 +34,7 @@ until [ -b /dev/sda ]; do sleep 1; done"""
 
 
 class AsIsHost(XenHost):
-    dom0_mem = 576
+    dom0_mem = DOM0_MEM + 128
 
     @property
     def system(self):

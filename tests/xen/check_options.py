@@ -11,7 +11,7 @@ sys.dont_write_bytecode = True
 import facts
 from facts import booted, bridge, fact, guest, wait_for
 from images import CMDLINE, SELDOM
-from xenlab import JUMBO, OBSERVE, XenLab
+from xenlab import DOM0_MEM, JUMBO, OBSERVE, XenLab
 
 lab = h1 = h2 = tool = None
 left = {}  # guest: its configuration at the first host
@@ -413,7 +413,7 @@ def main():
     program, tool, *only = sys.argv[1:]
     lab = XenLab(program, 2, "options", mtu=JUMBO)
     h1, h2 = lab.hosts
-    h1.memory = h2.memory = 1536
+    h1.memory = h2.memory = DOM0_MEM + 1088
     facts.ends("options", facts.run(lab, "options-facts.json", only))
 
 

@@ -26,7 +26,7 @@ SYNCS = " ".join("sys_enter_" + call for call in ("fsync", "fdatasync", "syncfs"
 
 
 class CountingHost(AsIsHost):
-    memory, threads = 1536, "single"
+    memory, threads = AsIsHost.dom0_mem + 960, "single"
 
     def __init__(self, *args):
         super().__init__(*args)
