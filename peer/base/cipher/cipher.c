@@ -1,7 +1,7 @@
 /* See cipher.h. AES-GCM comes from intel-ipsec-mb, which has code for vector AES in every Debian
  * that we support. That library doesn't run without AES-NI, so libcrypto serves such CPUs, and
  * always does ChaCha20-Poly1305, which is meant for them. */
-#include "peer/base/cipher.h"
+#include "peer/base/cipher/cipher.h"
 
 #include <intel-ipsec-mb.h>
 #include <limits.h>

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
-#include "peer/base/cipher.h"
+#include "peer/base/cipher/cipher.h"
 #include "peer/base/rng.h"
 #include "tests/unit/unit.h"
 
