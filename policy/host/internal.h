@@ -16,8 +16,7 @@
 #define CUSHION 10
 /* A new domain needs page tables beside what it was promised: less than one in so many parts. */
 #define TABLES 64
-/* Most weights, and most loans, that one evaluation changes: the agent takes 200 requests a second.
- */
+/* Most weights, and most loans, that one evaluation changes: other requests wait behind them. */
 #define CHANGES    64
 #define RECENT     10 /* evaluations whose CPU demand is remembered */
 #define HOUR_SLOTS 64

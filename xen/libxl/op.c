@@ -14,7 +14,8 @@
 #include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 
-#define OPS_MAX 256 /* one more is refused with VI_EFULL */
+/* One more is refused with VI_EFULL. All guests may reboot, and the agent's requests are fewer. */
+#define OPS_MAX (2 * HV_GUESTS_MAX)
 
 void backend_close_fd(int *fd)
 {

@@ -1,9 +1,8 @@
 /* The peer's side of the agent link. See client.h.
  *
- * Each call takes a slot, and the request's id is made of the slot's index and a generation. The
- * slot is freed and the callback runs when the response comes, when the link is lost, or at the
- * close. A list of guests comes before its response, in notifications `list.page [id, [guest…]]`,
- * and is collected in the slot. */
+ * A call's callback runs when the response comes, when the link is lost, at its deadline
+ * (client_queue.c), or at the close. A list comes before its response, in notifications like
+ * `list.page [id, [guest…]]`. The response says how many items they have had. */
 #include "peer/common/link/client_internal.h"
 
 #include <stdlib.h>
@@ -23,6 +22,7 @@ union result_value {
     struct link_file file;
     struct hv_view view;
     struct link_card card;
+    struct link_listed listed;
     struct link_disks_listed disks;
     struct verify_result verified;
 };
@@ -33,14 +33,14 @@ static const struct codec *const result_codecs[R_IGNORED + 1] = {
     [R_FACTS] = &link_facts,   [R_FENCE] = &link_fence_facts,
     [R_IMAGE] = &link_image,   [R_CARD] = &link_card,
     [R_FILE] = &link_file,     [R_DISKS] = &link_disks_listed,
-    [R_VIEW] = &link_view,     [R_VERIFIED] = &link_verified};
+    [R_VIEW] = &link_view,     [R_VERIFIED] = &link_verified,
+    [R_LIST] = &link_listed,   [R_SNAPS] = &link_listed,
+    [R_POINTS] = &link_listed, [R_NOTE] = &link_listed};
 
-/* v is all zeros after an error. */
+/* v is all zeros after an error. `listed` has n items, and is never NULL. */
 static void call_back(const struct call *k, int err, const char *text, const union result_value *v,
-                      int fd)
+                      const void *listed, unsigned n, int fd)
 {
-    const void *listed = k->listed ? k->listed : v; /* callbacks never get NULL */
-    unsigned n = err ? 0 : k->n_listed;
     switch (k->kind) {
     case R_DONE: k->cb.done(k->arg, err, text); break;
     case R_HOST: k->cb.host(k->arg, err, &v->host); break;
@@ -63,83 +63,103 @@ static void call_back(const struct call *k, int err, const char *text, const uni
         k->cb.env(k->arg, err, text,
                   &(struct agent_tap){fd, v->env.vnet, v->env.ifname, v->env.bridge});
         break;
-    case R_NONE:
     case R_IGNORED: break;
     }
 }
 
-/* Ends a call. r is read only if err is 0. */
-static void answer(struct call *slot, int err, const char *text, struct vi_reader *r, int *fd)
+void agent_call_fail(const struct call *k, int err, const char *text)
 {
-    struct call k = *slot;
+    union result_value nothing;
+
+    memset(&nothing, 0, sizeof nothing);
+    call_back(k, err, text, &nothing, &nothing, 0, -1);
+}
+
+/* How many items the agent has sent in pages. */
+static unsigned count_of(enum result kind, const union result_value *v)
+{
+    if (kind == R_DISKS)
+        return v->disks.n;
+    return result_codecs[kind] == &link_listed ? v->listed.n : 0;
+}
+
+static int read_result(const struct request *q, struct vi_reader *r, union result_value *v)
+{
+    enum result kind = q->call.kind;
+
+    memset(v, 0, sizeof *v);
+    if (result_codecs[kind])
+        codec_read(r, result_codecs[kind], v);
+    if (q->list_err)
+        return q->list_err;
+    return r->err || q->n_listed != count_of(kind, v) ? VI_EPROTO : 0;
+}
+
+static void take_response(struct agent_client *c, const struct link_message *m, int *fd)
+{
+    struct request *q = agent_request_find(c, m->id), *each;
+    struct requests answered = TAILQ_HEAD_INITIALIZER(answered);
+    struct vi_reader r = m->body;
     union result_value v;
     int given = -1;
-    slot->kind = R_NONE; /* the callback may make another call */
-    memset(&v, 0, sizeof v);
+    if (!q)
+        return;
 
-    if (!err && k.no_memory)
-        err = VI_ENOMEM;
-    if (!err && result_codecs[k.kind]) {
-        codec_read(r, result_codecs[k.kind], &v);
-        err = r->err ? VI_EPROTO : 0;
-    }
-    if (!err && (k.kind == R_ENV || k.kind == R_QUEUE || k.kind == R_VIEW)) {
+    enum result kind = q->call.kind;
+    int err = m->err ? m->err : read_result(q, &r, &v);
+    const char *text = err && !m->err ? "the agent's answer isn't whole" : m->text;
+    if (!err && !q->is_given_up && (kind == R_ENV || kind == R_QUEUE || kind == R_VIEW)) {
         given = *fd;
         *fd = -1;
         err = given < 0 ? VI_EIO : 0;
     }
 
-    call_back(&k, err, text, &v, given);
-    free(k.listed);
+    agent_request_answered(c, q, &answered);
+    TAILQ_FOREACH (each, &answered, link) {
+        if (each->is_given_up)
+            continue;
+        if (err)
+            agent_call_fail(&each->call, err, text);
+        else
+            call_back(&each->call, 0, text, &v, q->listed ? q->listed : &v, q->n_listed, given);
+    }
+    agent_requests_free(c, &answered);
 }
 
-static void end_all(struct agent_client *c, bool only_remote, int err, const char *text)
+/* NULL: nobody waits for that request. */
+static const struct call *find_call(struct agent_client *c, uint32_t id)
 {
-    int none = -1;
-    for (unsigned i = 0; i < CALLS_MAX; i++)
-        if (c->calls[i].kind != R_NONE && (!only_remote || c->calls[i].remote))
-            answer(&c->calls[i], err, text, NULL, &none);
-}
-
-void agent_cancel_remote(struct agent_client *c)
-{
-    end_all(c, true, VI_ECANCELED, "closed");
-}
-
-static struct call *find_call(struct agent_client *c, uint32_t id)
-{
-    struct call *k = &c->calls[id % CALLS_MAX];
-    return k->kind != R_NONE && k->id == id ? k : NULL;
+    const struct request *q = agent_request_find(c, id);
+    return q && !q->is_given_up ? &q->call : NULL;
 }
 
 static void take_page(struct agent_client *c, struct vi_reader *r, enum result kind,
                       const struct codec *item, unsigned most)
 {
     vi_read_array(r, 2);
-    struct call *k = find_call(c, (uint32_t)vi_read_uint(r, UINT32_MAX));
-    uint32_t n = vi_read_array(r, most);
-    char *more;
-    if (!k || k->kind != kind || r->err || n == 0)
+    struct request *q = agent_request_find(c, (uint32_t)vi_read_uint(r, UINT32_MAX));
+    if (!q || q->call.kind != kind || r->err)
         return;
 
-    more = realloc(k->listed, (k->n_listed + n) * item->size);
+    uint32_t n = vi_read_array(r, most - q->n_listed);
+    char *more = n && !r->err ? realloc(q->listed, (q->n_listed + n) * item->size) : NULL;
     if (!more) {
-        k->no_memory = true;
+        q->list_err = n && !r->err ? VI_ENOMEM : VI_EPROTO;
         return;
     }
 
-    k->listed = more;
-    for (uint32_t i = 0; i < n && k->n_listed < most && !r->err; i++) {
-        codec_read(r, item, more + k->n_listed * item->size);
-        k->n_listed += !r->err;
-    }
+    q->listed = more;
+    for (uint32_t i = 0; i < n && !r->err; i++)
+        codec_read(r, item, more + q->n_listed++ * item->size);
+    if (r->err)
+        q->list_err = VI_EPROTO;
 }
 
 static void take_progress(struct agent_client *c, struct vi_reader *r)
 {
     struct link_progress p;
     codec_read(r, &link_progress, &p);
-    struct call *k = find_call(c, p.id);
+    const struct call *k = find_call(c, p.id);
     if (!r->err && k && k->progress)
         k->progress(k->arg, p.in_sync, p.sectors, p.to_copy);
 }
@@ -148,7 +168,7 @@ static void take_lost(struct agent_client *c, struct vi_reader *r)
 {
     struct link_lost l;
     codec_read(r, &link_lost, &l);
-    struct call *k = find_call(c, l.id);
+    const struct call *k = find_call(c, l.id);
     if (!r->err && k && k->lost)
         k->lost(k->arg, &l.damage);
 }
@@ -197,20 +217,16 @@ static void on_message(void *arg, const struct link_message *m, int *fd)
 {
     struct agent_client *c = arg;
     struct vi_reader r = m->body;
-    if (m->kind == LINK_RESPONSE) {
-        struct call *k = find_call(c, m->id);
-        if (k)
-            answer(k, m->err, m->text, &r, fd);
-    } else if (m->kind == LINK_NOTIFICATION) {
+    if (m->kind == LINK_RESPONSE)
+        take_response(c, m, fd);
+    else if (m->kind == LINK_NOTIFICATION)
         take_notification(c, m->method, &r);
-    }
 }
 
 static void on_lost(void *arg, const char *why)
 {
     struct agent_client *c = arg;
-    c->dead = true;
-    end_all(c, false, VI_EIO, "the agent has ended; the supervisor starts it again");
+    agent_calls_end(c, VI_EIO, "the agent has ended; the supervisor starts it again");
     if (c->on_lost)
         c->on_lost(c->arg, why);
 }
@@ -220,12 +236,9 @@ static void on_lost(void *arg, const char *why)
 /* What the lane hasn't taken goes to the agent's event loop. */
 static void leave_lane(struct agent_client *c)
 {
-    struct link_message m;
-    size_t len = c->on_lane_len;
-    int none = -1, err = len ? link_send(c->link, c->on_lane, len, -1) : 0;
+    if (c->on_lane_len) /* if this fails, the link's loss ends the call */
+        (void)link_send(c->link, c->on_lane, c->on_lane_len, -1);
     c->on_lane_len = 0;
-    if (err && !link_decode(&m, c->on_lane, len) && find_call(c, m.id))
-        answer(find_call(c, m.id), err, "", NULL, &none);
 }
 
 static void on_lane_message(void *arg, const struct link_message *m, int *fd)
@@ -267,63 +280,22 @@ void agent_want_lane(struct agent_client *c)
 }
 
 /* Lists must not overtake each other. */
-static bool send_on_lane(struct agent_client *c, size_t len)
+bool agent_send_on_lane(struct agent_client *c, const struct request *r)
 {
-    for (unsigned i = 0; i < CALLS_MAX; i++)
-        if (c->calls[i].kind == R_FENCE)
-            return false;
-    if (!c->lane || link_send(c->lane, c->out, len, -1))
+    if (c->n_open_of[GROUP_FENCE] || !c->lane || link_send(c->lane, r->bytes, r->len, -1))
         return false;
 
-    memcpy(c->on_lane, c->out, len);
-    c->on_lane_len = len;
+    memcpy(c->on_lane, r->bytes, r->len);
+    c->on_lane_len = r->len;
     return true;
 }
 
-/* ---- questions ------------------------------------------------------------------------------- */
-
-static struct call *free_slot(struct agent_client *c, bool for_fence, uint32_t *id)
-{
-    for (unsigned i = 0; i < CALLS_MAX; i++) {
-        struct call *k = &c->calls[(*id = c->next++) % CALLS_MAX];
-        if (k->kind == R_NONE && (k != c->calls || for_fence))
-            return k;
-    }
-    return NULL;
-}
-
-int agent_call(struct agent_client *c, struct agent_request *q, const struct call *how, int fd)
-{
-    struct call *k = c->dead ? NULL : free_slot(c, how->kind == R_FENCE, &q->id);
-    struct vi_writer w;
-    int err;
-    if (!k)
-        return c->dead ? VI_EIO : VI_EFULL;
-
-    vi_writer_init(&w, c->out, sizeof c->out);
-    agent_request_write(&w, q);
-    if (w.err)
-        return VI_EINVAL;
-    err =
-        how->kind == R_FENCE && send_on_lane(c, w.len) ? 0 : link_send(c->link, c->out, w.len, fd);
-    if (err)
-        return err;
-
-    *k = *how;
-    k->id = q->id;
-    return 0;
-}
-
-/* link_send() has a duplicate of fd. */
-int agent_call_with_stream(struct agent_client *c, struct agent_request *q, const struct call *how,
-                           int fd)
-{
-    int err = agent_call(c, q, how, fd);
-    close(fd);
-    return err;
-}
-
 /* ---- life ------------------------------------------------------------------------------------ */
+
+static void on_tick(uv_timer_t *t)
+{
+    agent_calls_tick(t->data);
+}
 
 struct agent_client *agent_client_open(uv_loop_t *loop, int fd, agent_on_lost *lost, void *arg)
 {
@@ -342,6 +314,12 @@ struct agent_client *agent_client_open(uv_loop_t *loop, int fd, agent_on_lost *l
         free(c);
         return NULL;
     }
+
+    agent_calls_init(c);
+    uv_timer_init(loop, &c->timer);
+    uv_timer_init(loop, &c->lists_timer);
+    c->timer.data = c->lists_timer.data = c;
+    uv_timer_start(&c->timer, on_tick, CALLS_TICK_MS, CALLS_TICK_MS);
     return c;
 }
 
@@ -366,13 +344,23 @@ void agent_client_on_tap(struct agent_client *c, agent_on_tap *on_tap, void *arg
     c->tap_arg = arg;
 }
 
+static void on_closed(uv_handle_t *timer)
+{
+    free(timer->data);
+}
+
+static void close_last_timer(uv_handle_t *lists_timer)
+{
+    struct agent_client *c = lists_timer->data;
+    uv_close((uv_handle_t *)&c->timer, on_closed);
+}
+
 void agent_client_close(struct agent_client *c)
 {
     if (!c)
         return;
-    c->dead = true;
-    end_all(c, false, VI_ECANCELED, "closed");
+    agent_calls_end(c, VI_ECANCELED, "closed");
     link_close(c->lane);
     link_close(c->link);
-    free(c);
+    uv_close((uv_handle_t *)&c->lists_timer, close_last_timer);
 }

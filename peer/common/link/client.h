@@ -4,7 +4,10 @@
  * Every function that takes `done` either returns 0 and calls it exactly once later, or returns a
  * vi_err and never calls it. When the link is lost, every pending call ends with VI_EIO, and then
  * on_lost runs once. The peer then exits with a failure, and the supervisor starts both processes
- * again. */
+ * again.
+ *
+ * A burst of calls waits in a queue. VI_ETIMEDOUT from there means that the call has changed
+ * nothing and never will: it only asked, or the agent never got it. */
 #ifndef PEER_AGENT_CLIENT_H
 #define PEER_AGENT_CLIENT_H
 
@@ -51,6 +54,11 @@ struct hypervisor *agent_client_hypervisor(struct agent_client *c);
  * the agent has no disks, every operation ends with VI_EUNSUPPORTED and the reason. */
 struct disks *agent_client_disks(struct agent_client *c);
 
+/* Do changes of guests wait for their turn, as after a boot? */
+bool agent_client_has_backlog(const struct agent_client *c);
+/* Has the agent owed a list for more than 20 s? Then it hangs, or its disks do. */
+bool agent_client_is_late(const struct agent_client *c);
+
 /* What is wrong with this host's network and only a person can put right, in one line for people.
  * "": nothing that the agent knows of. */
 const char *agent_client_trouble(const struct agent_client *c);
@@ -59,8 +67,8 @@ const char *agent_client_trouble(const struct agent_client *c);
 typedef void agent_on_tap(void *arg, const struct vi_id *env);
 void agent_client_on_tap(struct agent_client *c, agent_on_tap *on_tap, void *arg);
 
-/* Frees c. Pending calls end with VI_ECANCELED inside this call. Don't call it from inside a
- * `done`; from on_lost it is allowed. c may be NULL. */
+/* Frees c through the loop. Pending calls end with VI_ECANCELED inside this call. Don't call it
+ * from inside a `done`; from on_lost it is allowed. c may be NULL. */
 void agent_client_close(struct agent_client *c);
 
 /* Makes or finds the environment's bridge vi-<first 8 hex digits> and its TAP vt-…, and gives a

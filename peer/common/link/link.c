@@ -2,7 +2,7 @@
  *
  * A message is sent at once if none is waiting. Otherwise it waits in a list, with a duplicate of
  * its descriptor, until the socket takes more. The loss of the other side is noticed when reading.
- * A failing send only tells its caller, and on_lost is called from the loop. */
+ * A message that can't even wait shuts the socket down, so that on_lost is called from the loop. */
 #include "peer/common/link/link.h"
 
 #include <errno.h>
@@ -16,6 +16,7 @@
 
 #define READS_AT_ONCE 64 /* messages in a row before the loop gets to its other work */
 #define VALUES_MAX    16384
+#define CLOSED        "the other side closed the link"
 
 struct packet {
     struct packet *next;
@@ -31,7 +32,10 @@ struct link {
     link_on_lost *on_lost;
     void *arg;
     struct packet *first, **last;
-    unsigned waiting;
+    size_t queued_bytes;
+    unsigned queued_fds;
+    bool pushes_back, is_held;
+    const char *failure;      /* why this side has shut the socket down; NULL: it hasn't */
     bool lost, closing, busy; /* busy: on_poll() is running */
     uint8_t in[LINK_MESSAGE_MAX];
 };
@@ -112,11 +116,25 @@ void link_write_notification(struct vi_writer *w, const char *method)
 
 static void on_poll(uv_poll_t *poll, int status, int events);
 
+static bool reads(const struct link *l)
+{
+    return !l->failure && !l->is_held && !(l->pushes_back && l->first);
+}
+
 static void watch(struct link *l)
 {
-    int events = UV_READABLE | (l->first ? UV_WRITABLE : 0);
-    if (!l->closing && uv_poll_start(&l->poll, events, on_poll))
+    int events = (reads(l) ? UV_READABLE : UV_DISCONNECT) | (l->first ? UV_WRITABLE : 0);
+    if (!l->closing && !l->lost && uv_poll_start(&l->poll, events, on_poll))
         l->lost = true;
+}
+
+/* The other side must not take what follows a missing message for the whole story. */
+static int fail(struct link *l, const char *why)
+{
+    l->failure = why;
+    shutdown(l->fd, SHUT_RDWR);
+    watch(l);
+    return VI_EIO;
 }
 
 static void lose(struct link *l, const char *why)
@@ -149,8 +167,10 @@ static int send_now(struct link *l, const void *data, size_t len, int fd)
             return 0;
         if (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS || errno == ETOOMANYREFS)
             return VI_EAGAIN;
+        if (errno == EPIPE || errno == ECONNRESET)
+            return VI_EIO; /* what the other side has sent before its end is still to be read */
         if (errno != EINTR)
-            return VI_EIO;
+            return fail(l, "a message can't be sent");
     }
 }
 
@@ -162,18 +182,39 @@ static void drop_first(struct link *l)
         l->last = &l->first;
     if (p->fd >= 0)
         close(p->fd);
+    l->queued_fds -= p->fd >= 0;
+    l->queued_bytes -= sizeof *p + p->len;
     free(p);
-    l->waiting--;
 }
 
-static int flush(struct link *l)
+/* After an error the link is at its end, so nobody would read the rest. */
+static void flush(struct link *l)
 {
-    while (l->first) {
-        int err = send_now(l, l->first->data, l->first->len, l->first->fd);
-        if (err)
-            return err;
+    while (l->first && send_now(l, l->first->data, l->first->len, l->first->fd) != VI_EAGAIN)
         drop_first(l);
+}
+
+static int enqueue(struct link *l, const void *data, size_t len, int fd)
+{
+    size_t size = sizeof(struct packet) + len;
+    if (l->queued_bytes + size > LINK_QUEUE_BYTES || (fd >= 0 && l->queued_fds == LINK_QUEUE_FDS))
+        return fail(l, "the other side doesn't read");
+
+    struct packet *p = malloc(size);
+    if (!p)
+        return fail(l, "there is no memory for a message");
+    *p = (struct packet){.fd = -1, .len = len};
+    memcpy(p->data, data, len);
+    if (fd >= 0 && (p->fd = fcntl(fd, F_DUPFD_CLOEXEC, 3)) < 0) {
+        free(p);
+        return fail(l, "there is no descriptor for a message");
     }
+
+    *l->last = p;
+    l->last = &p->next;
+    l->queued_bytes += size;
+    l->queued_fds += fd >= 0;
+    watch(l);
     return 0;
 }
 
@@ -181,27 +222,25 @@ int link_send(struct link *l, const void *data, size_t len, int fd)
 {
     if (len == 0 || len > LINK_MESSAGE_MAX)
         return VI_EINVAL;
-    if (l->lost || l->closing)
+    if (l->lost || l->closing || l->failure)
         return VI_EIO;
+
     int err = l->first ? VI_EAGAIN : send_now(l, data, len, fd);
-    if (err != VI_EAGAIN)
-        return err;
-    if (l->waiting >= LINK_QUEUE_MAX)
-        return VI_EFULL;
-    struct packet *p = malloc(sizeof *p + len);
-    if (!p)
-        return VI_ENOMEM;
-    *p = (struct packet){.fd = -1, .len = len};
-    memcpy(p->data, data, len);
-    if (fd >= 0 && (p->fd = fcntl(fd, F_DUPFD_CLOEXEC, 3)) < 0) {
-        free(p);
-        return VI_EIO;
-    }
-    *l->last = p;
-    l->last = &p->next;
-    l->waiting++;
+    return err == VI_EAGAIN ? enqueue(l, data, len, fd) : err;
+}
+
+void link_push_back(struct link *l)
+{
+    l->pushes_back = true;
     watch(l);
-    return 0;
+}
+
+void link_hold(struct link *l, bool is_held)
+{
+    if (l->is_held == is_held)
+        return;
+    l->is_held = is_held;
+    watch(l);
 }
 
 static int send_with(struct link *l, struct vi_writer *w, const struct codec *c, const void *body,
@@ -279,7 +318,7 @@ static bool receive(struct link *l)
     if (n == 0) {
         if (fd >= 0)
             close(fd);
-        lose(l, "the other side closed the link");
+        lose(l, CLOSED);
         return false;
     }
     struct link_message m;
@@ -307,16 +346,18 @@ static void free_link(uv_handle_t *h)
 static void on_poll(uv_poll_t *poll, int status, int events)
 {
     struct link *l = poll->data;
-    (void)status; /* errors are noticed when reading */
+    bool has_ended = status < 0 || events & UV_DISCONNECT;
     l->busy = true;
-    if (events & UV_WRITABLE || status < 0)
+    if (events & UV_WRITABLE || has_ended)
         flush(l);
-    for (int i = 0; i < READS_AT_ONCE && receive(l); i++)
+    for (int i = 0; i < READS_AT_ONCE && reads(l) && receive(l); i++)
         ;
+    if (!l->closing && !l->lost && (l->failure || (has_ended && !reads(l))))
+        lose(l, l->failure ? l->failure : CLOSED);
     l->busy = false;
     if (l->closing)
         uv_close((uv_handle_t *)&l->poll, free_link);
-    else if (!l->lost)
+    else
         watch(l);
 }
 

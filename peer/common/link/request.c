@@ -255,6 +255,27 @@ bool agent_request_on_disk(const struct agent_request *q)
            methods[q->method].is & (ON_DISK | ON_SET);
 }
 
+bool agent_request_only_asks(const struct agent_request *q)
+{
+    switch (q->method) {
+    case AGENT_HOST:
+    case AGENT_FACTS:
+    case AGENT_LIST:
+    case AGENT_DESCRIBE:
+    case AGENT_FILE:
+    case AGENT_VIEW:
+    case AGENT_IMAGE:
+    case AGENT_CAN_CREATE:
+    case AGENT_CAN_RECEIVE:
+    case AGENT_DISK_LIST:
+    case AGENT_DISK_SNAPSHOTS:
+    case AGENT_DISK_POINTS:
+    case AGENT_DISK_POINTS_OF:
+    case AGENT_DISK_NOTE_READ: return true;
+    default: return false;
+    }
+}
+
 bool agent_may_touch(const struct hv_guest *g)
 {
     for (unsigned k = 0; g->domid && k < g->n_vifs && k < HV_VIFS_MAX; k++)

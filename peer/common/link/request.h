@@ -8,6 +8,11 @@
 #include "xen/disks/point.h"
 #include "xen/disks/verify/verify.h"
 
+/* The daemon has at most so many requests open, beside a few lists and those for the fence. Fewer
+ * than all of them last until another request ends them: copies, standbys, migrations and backups.
+ */
+#define AGENT_OPEN_MAX 256
+
 enum agent_method {
     AGENT_HOST,
     AGENT_LIST,
@@ -144,6 +149,8 @@ int agent_request_decode(struct agent_request *q, const struct link_message *m);
 bool agent_request_on_guest(const struct agent_request *q); /* do domid and uuid name a guest? */
 bool agent_request_has_stream(const struct agent_request *q);
 bool agent_request_on_disk(const struct agent_request *q); /* is it an operation of disks.h? */
+/* Does it change nothing, so that nobody needs to know what has become of it? */
+bool agent_request_only_asks(const struct agent_request *q);
 /* Is it on an environment's own bridge? Besides such guests, requests may only concern those on
  * declared bridges. */
 bool agent_may_touch(const struct hv_guest *g);

@@ -233,8 +233,8 @@ const struct codec link_env = CODEC(link_env, CODEC_UNBOUNDED, F_TUPLE(
     F_TEXT(link_env, bridge),
     F_BOOL(link_env, vnet)));
 
-const struct codec link_guests_listed = CODEC(link_guests_listed, CODEC_UNBOUNDED,
-    F_ANY(link_guests_listed, n));
+const struct codec link_listed = CODEC(link_listed, CODEC_UNBOUNDED,
+    F_ANY(link_listed, n));
 
 const struct codec link_disks_listed = CODEC(link_disks_listed, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(link_disks_listed, n, DISKS_MAX),

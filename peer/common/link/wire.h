@@ -14,8 +14,8 @@ extern const struct codec link_host, link_guest, link_event, link_description, l
     link_tenure, link_fence_facts, link_facts;
 
 /* For these structs, each under its name. */
-extern const struct codec link_built, link_image, link_file, link_card, link_env,
-    link_guests_listed, link_disks_listed, link_progress, link_lost;
+extern const struct codec link_built, link_image, link_file, link_card, link_env, link_listed,
+    link_disks_listed, link_progress, link_lost;
 extern const struct codec link_view, link_id; /* of a struct hv_view, and a struct vi_id */
 extern const struct codec link_verified;      /* of a struct verify_result */
 
@@ -42,7 +42,7 @@ struct link_env {
 };
 
 /* The end of a list, whose pages have come as notifications. */
-struct link_guests_listed {
+struct link_listed {
     unsigned n;
 };
 

@@ -45,7 +45,7 @@ struct errand {
     struct vi_id failed[8];     /* hosts that didn't take it */
     char why[2 * HANDOVER_WHY]; /* the last of them didn't */
 };
-#define ERRANDS 32
+#define ERRANDS RPC_CLIENTS_MAX /* each command may start a guest */
 
 /* A guest that has the agent (waits.c). */
 struct waiting_guest {

@@ -11,7 +11,7 @@
 /* In the store: the lowest domain id that is still to be looked at. Lists are sorted by it. */
 #define NEXT    "recall-from"
 #define ALL     INT64_MAX
-#define AT_ONCE 32 /* the agent takes 200 requests a second */
+#define AT_ONCE 32 /* other requests to the agent shouldn't wait behind them */
 
 struct recall {
     struct trail_host host;

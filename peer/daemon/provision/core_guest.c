@@ -22,7 +22,7 @@
 #define AGAIN      (1 * VI_SEC)  /* between two operations */
 #define AGAIN_LATE (10 * VI_SEC) /* after a failure */
 #define TRIES      6             /* to make a guest that the hypervisor says it has already */
-#define DEFERRALS  60            /* the same, while the agent has too many requests */
+#define DEFERRALS  60            /* the same, while the agent says to try again */
 
 struct provision_guest *provision_guest_find(struct provision *m, const struct vi_id *uuid)
 {

@@ -284,6 +284,7 @@ static void stop(struct agent *a)
         a->disks->ops->close(a->disks); /* after the hypervisor, which uses its devices */
     a->disks = NULL;
     uv_close((uv_handle_t *)&a->retry, NULL);
+    uv_close((uv_handle_t *)&a->pace, NULL);
     uv_close((uv_handle_t *)&a->guard, NULL);
     uv_close((uv_handle_t *)&a->presence.timer, NULL);
     if (a->links_fd >= 0) {
@@ -312,6 +313,10 @@ static void on_control_message(void *arg, const struct link_message *m, int *fd)
         agent_reload(a);
         return;
     }
+    if (m->kind == LINK_NOTIFICATION && !strcmp(m->method, "ping")) {
+        (void)link_notify(a->control, "pong", NULL, NULL, -1);
+        return;
+    }
     if (m->kind != LINK_NOTIFICATION || strcmp(m->method, "peer") || *fd < 0)
         return;
     if (a->peer)
@@ -320,9 +325,14 @@ static void on_control_message(void *arg, const struct link_message *m, int *fd)
     a->udp_buffers = 0;
     a->peer = link_open(&a->loop, *fd, on_peer_message, on_peer_lost, a);
     *fd = -1;
-    if (!a->peer)
+    if (!a->peer) {
         vi_log(VI_LOG_ERROR, "agent", "can't use the link to the new peer");
-    else if (!a->hv_up)
+        return;
+    }
+
+    link_push_back(a->peer);
+    agent_pace(a);
+    if (!a->hv_up)
         tell_kind(a, HV_EV_LOST);
     agent_tell_troubles(a);
 }
@@ -396,6 +406,7 @@ static void on_signal(uv_signal_t *s, int number)
 static void start_handles(struct agent *a)
 {
     uv_timer_init(&a->loop, &a->retry);
+    uv_timer_init(&a->loop, &a->pace);
     uv_timer_init(&a->loop, &a->stop_timer);
     uv_timer_init(&a->loop, &a->guard);
     uv_timer_start(&a->guard, on_guard, GUARD_MS, GUARD_MS);
@@ -405,11 +416,11 @@ static void start_handles(struct agent *a)
     uv_timer_start(&a->presence.timer, on_presence_tick, PRESENCE_TICK_MS, PRESENCE_TICK_MS);
     uv_signal_init(&a->loop, &a->sigterm);
     uv_signal_init(&a->loop, &a->sigint);
-    a->retry.data = a->guard.data = a->sigterm.data = a->sigint.data = a;
+    a->retry.data = a->pace.data = a->guard.data = a->sigterm.data = a->sigint.data = a;
     uv_signal_start(&a->sigterm, on_signal, SIGTERM);
     uv_signal_start(&a->sigint, on_signal, SIGINT);
     a->retry_ms = RETRY_FIRST;
-    a->rate = a->fence_rate = (struct agent_rate){AGENT_RATE, vi_clock_boottime()};
+    a->rate = (struct agent_rate){AGENT_RATE, vi_clock_boottime()};
     for (unsigned i = 0; i < AGENT_STREAMS_MAX; i++)
         a->streams[i] = -1;
     for (unsigned i = 0; i < AGENT_HASHES_MAX; i++)

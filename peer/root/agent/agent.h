@@ -2,8 +2,8 @@
  * carries out the peer's requests. It checks each request as if an enemy had sent it:
  *   - It touches only guests that it has itself seen on a bridge vi-* or on a declared one, and
  *     never domain 0. A guest that it has suspended or restored may always be finished with.
- *   - Numbers must be within bounds. At most 200 requests a second, 256 requests at once and
- *     16 streams at once are accepted.
+ *   - Numbers must be within bounds. At most 16 streams run at once. Beyond 1,000 requests a
+ *     second, or 512 at once, the peer's link isn't read.
  *   - A guest is received only into environments whose bridge is open.
  *   - A disk must be known to the agent and in the right state. Only devices and files in the
  *     folders of `disk-adopt` can be adopted.

@@ -106,11 +106,21 @@ static void on_list(void *arg, int err, const char *detail, const struct disk_in
     agent_result(j, &link_disks_listed, &(struct link_disks_listed){n, *space}, -1);
 }
 
+static void answer_list(struct agent_job *j, int err, const char *detail, const char *method,
+                        const struct codec *item, const void *items, unsigned n)
+{
+    if (err) {
+        agent_answer(j, err, detail);
+        return;
+    }
+    agent_send_pages(j, method, item, items, n);
+    agent_result(j, &link_listed, &(struct link_listed){n}, -1);
+}
+
 static void on_snapshots(void *arg, int err, const char *detail, const struct disk_snap *snaps,
                          unsigned n)
 {
-    agent_send_pages(arg, "snapshot.page", &link_snap, snaps, n);
-    agent_answer(arg, err, detail);
+    answer_list(arg, err, detail, "snapshot.page", &link_snap, snaps, n);
 }
 
 static void on_verified(void *arg, int err, const char *detail, const struct verify_result *r)
@@ -124,14 +134,12 @@ static void on_verified(void *arg, int err, const char *detail, const struct ver
 static void on_points(void *arg, int err, const char *detail, const struct disk_point *points,
                       unsigned n)
 {
-    agent_send_pages(arg, "point.page", &disk_point_codec, points, n);
-    agent_answer(arg, err, detail);
+    answer_list(arg, err, detail, "point.page", &disk_point_codec, points, n);
 }
 
 static void on_note(void *arg, int err, const char *detail, const struct point_note *note)
 {
-    agent_send_pages(arg, "note.page", &point_note_codec, note, note != NULL);
-    agent_answer(arg, err, detail);
+    answer_list(arg, err, detail, "note.page", &point_note_codec, note, note != NULL);
 }
 
 static void on_rebound(void *arg, int err, const char *detail)

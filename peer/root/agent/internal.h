@@ -11,10 +11,10 @@
 #include "peer/common/link/wire.h"
 #include "xen/disks/host/host.h"
 
-#define AGENT_ENVS_MAX    512 /* a domain has no more */
-#define AGENT_AT_ONCE_MAX 256 /* half of them may last, for standby copies */
+#define AGENT_ENVS_MAX    512                  /* a domain has no more */
+#define AGENT_AT_ONCE_MAX (2 * AGENT_OPEN_MAX) /* those of the former daemon may still run */
 #define AGENT_STREAMS_MAX 16
-#define AGENT_RATE        200 /* requests per second; short bursts may be as large */
+#define AGENT_RATE        1000 /* requests per second; short bursts may be as large */
 #define AGENT_WHY         256
 /* second descriptors (struct agent_hashes) that wait for their copy */
 #define AGENT_HASHES_MAX  DISK_COPIES_MAX
@@ -143,7 +143,8 @@ struct agent {
     /* duplicates of the streams' descriptors, to end a stream with; -1: free */
     int streams[AGENT_STREAMS_MAX];
     unsigned at_once;
-    struct agent_rate rate, fence_rate;
+    struct agent_rate rate;
+    uv_timer_t pace;     /* runs while the rate is used up */
     struct fence *fence; /* NULL until there is a hypervisor */
     unsigned commands;   /* of power.c, that are running */
     uint8_t page[LINK_MESSAGE_MAX];
@@ -164,7 +165,7 @@ struct agent_job {
 /* NULL: the peer may not touch that guest. */
 struct agent_guest *agent_guest_known(struct agent *a, uint32_t domid, const struct vi_id *uuid);
 /* These tell the peer that has asked, if it is still connected, of a job that goes on: one value,
- * or a list in as many notifications as it needs. */
+ * or a list in as many notifications as it needs. The job's result must have the list's count. */
 void agent_notify(struct agent_job *j, const char *method, const struct codec *c, const void *body);
 void agent_send_pages(struct agent_job *j, const char *method, const struct codec *item,
                       const void *items, unsigned n);
@@ -173,6 +174,8 @@ void agent_result(struct agent_job *j, const struct codec *codec, const void *re
 /* Sends an answer without a result, and ends the job. */
 void agent_answer(struct agent_job *j, int err, const char *text);
 hv_done agent_done; /* the same as the callback of an operation */
+/* Holds the peer's link while the agent has no room for a request, and else lets it be read. */
+void agent_pace(struct agent *a);
 void agent_on_request(struct agent *a, const struct link_message *m, int *fd);
 void agent_tell(struct agent *a,
                 const struct hv_event *e); /* Tells the peer of an event, if there is a peer. */

@@ -31,10 +31,12 @@ static struct link *asker(const struct agent_job *j)
     return j->generation == j->a->generation ? j->a->peer : NULL;
 }
 
+/* Any other error ends the link, which the peer notices. */
 static void check_sent(const struct agent_job *j, int err)
 {
-    if (err && asker(j))
-        vi_log(VI_LOG_WARN, "agent", "an answer to the peer was lost: %s", vi_strerror(err));
+    if (err && err != VI_EIO)
+        vi_log(VI_LOG_WARN, "agent", "a message about request %u can't be written: %s", j->q.id,
+               vi_strerror(err));
 }
 
 void agent_notify(struct agent_job *j, const char *method, const struct codec *c, const void *body)
@@ -71,6 +73,7 @@ static void agent_end_job(struct agent_job *j)
     agent_fence_job_ends(j);
     agent_unfinished_job_ends(j);
     j->a->at_once--;
+    agent_pace(j->a);
     free(j);
 }
 
@@ -207,7 +210,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     }
     agent_send_pages(j, "list.page", &link_guest, pinned ? pinned : guests, n);
     free(pinned);
-    agent_result(j, &link_guests_listed, &(struct link_guests_listed){n}, -1);
+    agent_result(j, &link_listed, &(struct link_listed){n}, -1);
 }
 
 static void on_describe(void *arg, int err, const char *detail, const struct hv_description *d)
@@ -598,25 +601,31 @@ static void go(struct agent_job *j)
 
 /* ---- coming in ------------------------------------------------------------------------------- */
 
-static bool within_rate(struct agent_rate *r)
+_Static_assert(AGENT_AT_ONCE_MAX <= HV_GUESTS_MAX, "the hypervisor has room for each request");
+
+#define PACE_MS 10
+
+static void on_pace(uv_timer_t *t)
 {
+    agent_pace(t->data);
+}
+
+void agent_pace(struct agent *a)
+{
+    struct agent_rate *r = &a->rate;
     vi_time now = vi_clock_boottime();
+    if (!a->peer)
+        return;
+
     r->tokens += (double)(now - r->at) * AGENT_RATE / 1e6;
     r->at = now;
     if (r->tokens > AGENT_RATE)
         r->tokens = AGENT_RATE;
-    if (r->tokens < 1)
-        return false;
-    r->tokens -= 1;
-    return true;
-}
 
-/* The fence has a limit of its own, so that other requests can't cost a guest its tenure. */
-static bool has_room(struct agent *a, const struct agent_request *q)
-{
-    if (q->method == AGENT_FENCE)
-        return within_rate(&a->fence_rate);
-    return a->at_once < AGENT_AT_ONCE_MAX && within_rate(&a->rate);
+    bool is_too_fast = r->tokens < 1;
+    if (is_too_fast && !uv_is_active((uv_handle_t *)&a->pace))
+        uv_timer_start(&a->pace, on_pace, PACE_MS, 0);
+    link_hold(a->peer, is_too_fast || a->at_once >= AGENT_AT_ONCE_MAX);
 }
 
 static void refuse(struct agent *a, uint32_t id, int err, const char *text)
@@ -624,7 +633,7 @@ static void refuse(struct agent *a, uint32_t id, int err, const char *text)
     link_respond(a->peer, id, err, text, NULL, NULL, -1);
 }
 
-void agent_on_request(struct agent *a, const struct link_message *m, int *fd)
+static void take_request(struct agent *a, const struct link_message *m, int *fd)
 {
     struct agent_request q;
     int err = agent_request_decode(&q, m);
@@ -634,10 +643,6 @@ void agent_on_request(struct agent *a, const struct link_message *m, int *fd)
         vi_log(VI_LOG_WARN, "agent", "refused a request of the peer: %s: %s", m->method,
                vi_strerror(err));
         refuse(a, q.id, err, "the agent doesn't know this request, or its values are out of range");
-        return;
-    }
-    if (a->stopping || !has_room(a, &q)) {
-        refuse(a, q.id, VI_EAGAIN, "the agent has too many requests; try again");
         return;
     }
     struct agent_job *j = calloc(1, sizeof *j);
@@ -657,4 +662,11 @@ void agent_on_request(struct agent *a, const struct link_message *m, int *fd)
     a->at_once++;
     if (!a->witness_only || !agent_witness_serve(j))
         go(j);
+}
+
+void agent_on_request(struct agent *a, const struct link_message *m, int *fd)
+{
+    a->rate.tokens -= 1;
+    take_request(a, m, fd);
+    agent_pace(a);
 }

@@ -1,6 +1,7 @@
 /* The agent link: messages, descriptors, back pressure, an enemy at the other end. */
 #include <string.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -90,30 +91,123 @@ static void messages_and_descriptors_arrive(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
+/* Two ends of a link. Nobody reads at b until open_b(). */
+struct pair {
+    uv_loop_t loop;
+    int fds[2];
+    struct seen a, b;
+    uint8_t m[LINK_MESSAGE_MAX];
+};
+
+static int open_a(void **state)
+{
+    struct pair *p = *state = calloc(1, sizeof *p);
+
+    uv_loop_init(&p->loop);
+    assert_int_equal(link_pair(p->fds), 0);
+    p->a.l = link_open(&p->loop, p->fds[0], on_message, on_lost, &p->a);
+    return 0;
+}
+
+static void open_b(struct pair *p)
+{
+    p->b.l = link_open(&p->loop, p->fds[1], on_message, on_lost, &p->b);
+}
+
+static int close_both(void **state)
+{
+    struct pair *p = *state;
+
+    link_close(p->a.l);
+    link_close(p->b.l);
+    run(&p->loop);
+    int err = uv_loop_close(&p->loop);
+    free(p);
+    return err;
+}
+
+static int send_number(struct pair *p, struct link *l, uint64_t v, size_t filling, int fd)
+{
+    return link_send(l, p->m, number(p->m, sizeof p->m, v, filling), fd);
+}
+
 static void a_slow_reader_is_waited_for(void **state)
 {
-    (void)state;
-    uv_loop_t loop;
-    int fds[2], err = 0;
+    enum { MANY = 20000, WITH_FD = 400 };
+    struct pair *p = *state;
+
+    for (unsigned i = 0; i < MANY; i++)
+        assert_int_equal(send_number(p, p->a.l, i, 0, i % (MANY / WITH_FD) ? -1 : STDOUT_FILENO),
+                         0);
+    assert_int_equal(link_send(p->a.l, p->m, sizeof p->m + 1, -1), VI_EINVAL);
+
+    open_b(p);
+    for (unsigned i = 0; i < MANY && p->b.messages < MANY; i++) {
+        uv_run(&p->loop, UV_RUN_NOWAIT);
+        assert_int_equal(p->b.last + 1, p->b.messages);
+    }
+    assert_int_equal(p->b.messages, MANY);
+    assert_int_equal(p->b.with_fd, WITH_FD);
+    assert_int_equal(p->a.lost + p->b.lost, 0);
+}
+
+static void overflow(struct pair *p, size_t filling, int fd, unsigned at_least)
+{
     unsigned sent = 0;
-    struct seen a = {0}, b = {0};
-    static uint8_t m[LINK_MESSAGE_MAX];
-    uv_loop_init(&loop);
-    assert_int_equal(link_pair(fds), 0);
-    a.l = link_open(&loop, fds[0], on_message, on_lost, &a);
-    while (!(err = link_send(a.l, m, number(m, sizeof m, sent, 4000), STDOUT_FILENO)))
+    int err;
+
+    while (!(err = send_number(p, p->a.l, sent, filling, fd)))
         sent++;
-    assert_int_equal(err, VI_EFULL);
-    assert_true(sent > LINK_QUEUE_MAX);
-    assert_int_equal(link_send(a.l, m, sizeof m + 1, -1), VI_EINVAL);
-    b.l = link_open(&loop, fds[1], on_message, on_lost, &b);
-    run(&loop);
-    assert_int_equal(b.messages, sent);
-    assert_int_equal(b.with_fd, sent);
-    link_close(a.l);
-    link_close(b.l);
-    run(&loop);
-    assert_int_equal(uv_loop_close(&loop), 0);
+    assert_int_equal(err, VI_EIO);
+    assert_true(sent >= at_least);
+    assert_int_equal(p->a.lost, 0); /* never from inside link_send() */
+    assert_int_equal(send_number(p, p->a.l, 0, 0, -1), VI_EIO);
+
+    open_b(p);
+    run(&p->loop);
+    assert_int_equal(p->a.lost, 1);
+    assert_int_equal(p->b.lost, 1);
+}
+
+static void too_many_bytes_end_the_link_at_both_sides(void **state)
+{
+    overflow(*state, 60000, -1, LINK_QUEUE_BYTES / LINK_MESSAGE_MAX);
+}
+
+static void too_many_descriptors_end_the_link_at_both_sides(void **state)
+{
+    overflow(*state, 4000, STDOUT_FILENO, LINK_QUEUE_FDS);
+}
+
+static void who_reads_no_answers_is_not_heard(void **state)
+{
+    enum { ANSWERS = 1000 };
+    struct pair *p = *state;
+
+    open_b(p);
+    link_hold(p->b.l, true);
+    link_push_back(p->a.l);
+    for (unsigned i = 0; i < ANSWERS; i++)
+        assert_int_equal(send_number(p, p->a.l, i, 4000, -1), 0);
+    assert_int_equal(send_number(p, p->b.l, 7, 0, -1), 0);
+    run(&p->loop);
+    assert_int_equal(p->a.messages + p->b.messages, 0);
+
+    link_hold(p->b.l, false);
+    for (unsigned i = 0; i < ANSWERS && p->b.messages < ANSWERS; i++)
+        run(&p->loop);
+    assert_int_equal(p->b.messages, ANSWERS);
+    assert_int_equal(p->a.messages, 1);
+}
+
+static void a_held_link_notices_its_end(void **state)
+{
+    struct pair *p = *state;
+
+    link_hold(p->a.l, true);
+    close(p->fds[1]);
+    run(&p->loop);
+    assert_int_equal(p->a.lost, 1);
 }
 
 static void garbage_ends_the_link(void **state)
@@ -215,7 +309,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(messages_and_descriptors_arrive),
-        cmocka_unit_test(a_slow_reader_is_waited_for),
+        cmocka_unit_test_setup_teardown(a_slow_reader_is_waited_for, open_a, close_both),
+        cmocka_unit_test_setup_teardown(too_many_bytes_end_the_link_at_both_sides, open_a,
+                                        close_both),
+        cmocka_unit_test_setup_teardown(too_many_descriptors_end_the_link_at_both_sides, open_a,
+                                        close_both),
+        cmocka_unit_test_setup_teardown(who_reads_no_answers_is_not_heard, open_a, close_both),
+        cmocka_unit_test_setup_teardown(a_held_link_notices_its_end, open_a, close_both),
         cmocka_unit_test(garbage_ends_the_link),
         cmocka_unit_test(a_guest_reads_back),
         cmocka_unit_test(bad_requests_are_refused),

@@ -290,25 +290,20 @@ static void an_enemy_is_refused(void **state)
     assert_int_equal(list(h).n, 2);
 }
 
-static void too_many_requests_are_refused(void **state)
+/* It is larger than what the agent takes at once, and in a second. */
+static void a_burst_of_requests_is_answered(void **state)
 {
+    enum { BURST = 2500 };
+    struct result *r = calloc(BURST, sizeof *r);
     (void)state;
-    struct host *h = &hosts[1];
-    static struct result r[600];
-    unsigned refused = 0, made = 0;
-    memset(r, 0, sizeof r);
-    while (made < 600) {
-        if (agent_facts(h->client, on_facts, &r[made]) == 0)
-            made++;
-        else
-            uv_run(&loop, UV_RUN_ONCE);
-    }
-    for (unsigned i = 0; i < made; i++) {
+
+    for (unsigned i = 0; i < BURST; i++)
+        assert_int_equal(agent_facts(hosts[1].client, on_facts, &r[i]), 0);
+    for (unsigned i = 0; i < BURST; i++) {
         until(&r[i].done);
-        refused += r[i].err == VI_EAGAIN;
+        assert_int_equal(r[i].err, 0);
     }
-    assert_true(refused > 0 && refused < made);
-    usleep(1100000);
+    free(r);
 }
 
 static void a_guest_moves(void **state)
@@ -459,7 +454,7 @@ int main(void)
         cmocka_unit_test(only_beacons_reach_a_lan),
         cmocka_unit_test(a_guest_is_seen_and_given_memory),
         cmocka_unit_test(an_enemy_is_refused),
-        cmocka_unit_test(too_many_requests_are_refused),
+        cmocka_unit_test(a_burst_of_requests_is_answered),
         cmocka_unit_test(a_guest_moves),
         cmocka_unit_test(a_guest_with_a_namespace_moves),
         cmocka_unit_test(a_vanished_peer_ends_its_streams),

@@ -69,7 +69,6 @@ static void lists_come_in_pages(void **state)
         assert_int_equal(ASK(r, hosts[0].disks->ops->create(hosts[0].disks, &id, name, 8, NULL,
                                                             NULL, on_done, &r)),
                          0);
-        usleep(6000); /* 200 requests a second */
     }
     all = disks_at(0);
     assert_int_equal(all.r.n, MANY);
@@ -81,7 +80,6 @@ static void lists_come_in_pages(void **state)
         assert_int_equal(ASK(r, hosts[0].disks->ops->remove(hosts[0].disks, &all.disks[i].record.id,
                                                             on_done, &r)),
                          0);
-        usleep(6000);
     }
     assert_int_equal(disks_at(0).r.n, 0);
 }
