@@ -12,6 +12,9 @@
  * SIGINT the peer child is ended first, so that it can say goodbye to the other hosts, and then the
  * agent. Each is killed if it takes too long.
  *
+ * An agent whose event loop hangs is ended, too. The daemon can't give up a change that the agent
+ * may still make, so only the agent's end ends that wait.
+ *
  * The children have sessions of their own, so that Ctrl-C reaches only the supervisor. If the
  * supervisor is killed, they notice the end of their channel. */
 #include "peer/root/supervisor/supervisor.h"
@@ -43,6 +46,10 @@
 #define FENCED_MS     1000u         /* the longest wait before a restart while tenures run out */
 #define START_MOST    (90 * VI_SEC) /* a peer child that starts for longer stands still */
 #define EXIT_NO_ROOT  77
+/* The agent may stand still for ten minutes while it builds a very large guest. Pings are counted
+ * instead of time, so that a stall of the whole host isn't blamed on the agent. */
+#define PING_MS    30000u
+#define PINGS_MOST 30
 
 struct supervisor;
 
@@ -68,7 +75,8 @@ struct supervisor {
     struct door *door;    /* through which the peer child comes if it has a unit of its own */
     bool peer_ready;      /* this peer child answers commands */
     bool was_ready;       /* one of them did */
-    uv_timer_t watchdog;
+    uv_timer_t watchdog, ping;
+    unsigned pings; /* since the agent's latest answer */
     uv_signal_t signals[3];
     bool stopping, done;
     int status;
@@ -198,9 +206,24 @@ static int spawn(struct child *c, int fd, int words)
 
 static void on_control_message(void *arg, const struct link_message *m, int *fd)
 {
-    (void)arg; /* the agent sends nothing here */
-    (void)m;
+    struct supervisor *s = arg;
+    (void)m; /* the agent only answers pings here */
     (void)fd;
+    s->pings = 0;
+}
+
+static void on_ping(uv_timer_t *t)
+{
+    struct supervisor *s = t->data;
+    if (!s->agent.alive || s->agent.ending)
+        return;
+
+    if (s->pings++ < PINGS_MOST) {
+        (void)link_notify(s->control, "ping", NULL, NULL, -1);
+        return;
+    }
+    vi_log(VI_LOG_ERROR, "supervisor", "the agent hangs, so it is ended and starts again");
+    end_child(&s->agent);
 }
 
 static void on_control_lost(void *arg, const char *why)
@@ -214,6 +237,7 @@ static int start_agent(struct supervisor *s)
     int fds[2], err;
     link_close(s->control);
     s->control = NULL;
+    s->pings = 0;
     if (link_pair(fds))
         return VI_EIO;
     err = spawn(&s->agent, fds[1], -1);
@@ -380,6 +404,7 @@ static void close_all(struct supervisor *s)
     s->words = NULL;
     door_close(s->door);
     uv_close((uv_handle_t *)&s->watchdog, NULL);
+    uv_close((uv_handle_t *)&s->ping, NULL);
     for (int i = 0; i < 3; i++)
         uv_close((uv_handle_t *)&s->signals[i], NULL);
     uv_close((uv_handle_t *)&s->agent.timer, NULL);
@@ -478,6 +503,15 @@ static void init_child(struct supervisor *s, struct child *c, const char *name,
     c->timer.data = c;
 }
 
+static void start_pings(struct supervisor *s)
+{
+    unsigned every = s->o->ping_ms ? s->o->ping_ms : PING_MS;
+
+    uv_timer_init(&s->loop, &s->ping);
+    s->ping.data = s;
+    uv_timer_start(&s->ping, on_ping, every, every);
+}
+
 int supervisor_main(const struct supervisor_options *o)
 {
     static const int numbers[3] = {SIGTERM, SIGINT, SIGHUP};
@@ -506,6 +540,7 @@ int supervisor_main(const struct supervisor_options *o)
     s.watchdog.data = &s;
     if (systemd_alive_ms())
         uv_timer_start(&s.watchdog, on_watchdog, systemd_alive_ms(), systemd_alive_ms());
+    start_pings(&s);
     start_both(&s);
     proceed(&s);
     if (o->own_unit) {

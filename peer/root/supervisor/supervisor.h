@@ -33,6 +33,7 @@ struct supervisor_options {
     /* may run without root, with all processes as the caller; otherwise that is refused */
     bool simulated;
     bool wait_for_domain; /* READY=1 comes at once, and the children when the host is in a domain */
+    unsigned ping_ms;     /* between two pings of the agent, for tests; 0: the usual time */
 };
 
 /* Makes the folders, starts the children, and runs until SIGTERM or SIGINT. Then it ends the peer
@@ -40,7 +41,8 @@ struct supervisor_options {
  * read the configuration again. The process for hooks lives and dies on its own.
  *
  * A child that dies is started again after 0.2 s. This delay doubles up to 30 s, and is 0.2 s again
- * after the child has lived for 60 s. If the agent dies, both are started again.
+ * after the child has lived for 60 s. If the agent dies, both are started again. An agent that
+ * hasn't answered for 15 minutes is ended.
  *
  * systemd hears (NOTIFY_SOCKET) when the peer child is ready, how it is, and that its main loop
  * runs. If a child dies before the peer was ever ready, the supervisor ends with status 1, so that

@@ -61,6 +61,15 @@ static void take_configuration(const char *dir)
     close(fd);
 }
 
+/* The file `hangs` makes the agent stop answering. */
+static void answer_ping(const char *dir, const void *message, size_t len)
+{
+    char path[160];
+    snprintf(path, sizeof path, "%s/hangs", dir);
+    if (access(path, F_OK) != 0 && send(3, message, len, MSG_NOSIGNAL) > 0)
+        note("ping", dir, 1);
+}
+
 /* Waits until the other end of descriptor 3 closes or a signal comes; counts links that come. */
 static int child(const char *role, const char *dir)
 {
@@ -98,6 +107,8 @@ static int child(const char *role, const char *dir)
             return 1;
         } else if (n > 0 && CMSG_FIRSTHDR(&m)) {
             note("link", dir, 1);
+        } else if (n > 0 && memmem(c, (size_t)n, "ping", 4)) {
+            answer_ping(dir, c, (size_t)n);
         }
     }
     note("ended", dir, !strcmp(role, "agent") ? 2 : 1);
@@ -141,7 +152,7 @@ static bool is_gone(int pid)
     return false;
 }
 
-static pid_t start(void)
+static pid_t start_with_pings(unsigned ping_ms)
 {
     pid_t pid = fork();
     if (pid)
@@ -155,9 +166,15 @@ static pid_t start(void)
                                    .run_dir = run_dir,
                                    .user = "nobody",
                                    .group = "nogroup",
-                                   .simulated = true};
+                                   .simulated = true,
+                                   .ping_ms = ping_ms};
     (void)vi_log_level("error");
     _exit(supervisor_main(&o));
+}
+
+static pid_t start(void)
+{
+    return start_with_pings(0);
 }
 
 static int set_up(void **state)
@@ -222,6 +239,23 @@ static void tenures_keep_the_delay_short(void **state)
         kill(agents[n - 1], SIGKILL);
         wait_numbers("agent", n + 1, agents);
     }
+    kill(s, SIGTERM);
+    assert_int_equal(waitpid(s, NULL, 0), s);
+}
+
+static void an_agent_that_hangs_is_replaced(void **state)
+{
+    (void)state;
+    int agents[64], peers[64], n[64];
+    pid_t s = start_with_pings(100);
+    int agent = wait_numbers("agent", 1, agents), peer = wait_numbers("peer", 1, peers);
+    wait_numbers("ping", 40, n); /* more than may stay without an answer */
+    assert_int_equal(numbers("agent", agents, 64), 1);
+
+    note("hangs", base, 0);
+    wait_numbers("agent", 2, agents);
+    wait_numbers("peer", 2, peers);
+    assert_true(is_gone(agent) && is_gone(peer));
     kill(s, SIGTERM);
     assert_int_equal(waitpid(s, NULL, 0), s);
 }
@@ -368,6 +402,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(children_come_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(tenures_keep_the_delay_short, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_agent_that_hangs_is_replaced, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_killed_supervisor_leaves_no_children, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_second_one_ends, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_bad_configuration_ends_it, set_up, tear_down),
