@@ -3,7 +3,7 @@
 BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/bench_*.py))
 .PHONY: bench $(BENCHES)
 bench: $(BENCHES)
-$(filter-out bench-pool bench-replica bench-migrate bench-adapt bench-downtime bench-tunnels bench-mpi,$(BENCHES)): $(BUILD)/violin-sim
+$(filter-out bench-boot bench-pool bench-replica bench-migrate bench-adapt bench-downtime bench-tunnels bench-mpi,$(BENCHES)): $(BUILD)/violin-sim
 $(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost

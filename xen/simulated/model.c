@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/id_index.h"
 #include "peer/base/amount.h"
 #include "xen/libxl/guest_memory.h"
 #include "xen/simulated/freezer.h"
@@ -20,6 +21,7 @@ struct sim_model {
     struct io_host io;
     unsigned n;
     struct sim_guest guests[HV_GUESTS_MAX];
+    struct id_index by_uuid;
 };
 
 struct sim_model *sim_model_new(const struct sim_host_config *cfg, vi_time now)
@@ -328,10 +330,7 @@ struct sim_guest *sim_model_at(struct sim_model *m, unsigned i)
 
 struct sim_guest *sim_model_by_uuid(struct sim_model *m, const struct vi_id *uuid)
 {
-    for (unsigned i = 0; i < m->n; i++)
-        if (vi_id_equal(&m->guests[i].cfg.uuid, uuid))
-            return &m->guests[i];
-    return NULL;
+    return sim_model_at(m, id_index_find(&m->by_uuid, uuid));
 }
 
 struct sim_guest *sim_model_find(struct sim_model *m, uint32_t domid, const struct vi_id *uuid)
@@ -361,6 +360,7 @@ static bool is_sane(const struct sim_guest_config *c)
 
 static struct sim_guest *add(struct sim_model *m, const struct sim_guest_config *cfg)
 {
+    id_index_put(&m->by_uuid, m->n, &cfg->uuid);
     struct sim_guest *g = &m->guests[m->n++];
     memset(g, 0, sizeof *g);
     g->cfg = *cfg;
@@ -411,6 +411,7 @@ int sim_model_put(struct sim_model *m, const struct sim_guest *g)
     if (m->n == HV_GUESTS_MAX)
         return VI_EFULL;
     m->guests[m->n] = *g;
+    id_index_put(&m->by_uuid, m->n, &g->cfg.uuid);
     m->guests[m->n].next_report = m->now + SIM_REPORT_EVERY;
     sim_model_sent(&m->guests[m->n]); /* the process that was sending it is gone */
     m->n++;
@@ -533,12 +534,15 @@ void sim_model_destroy(struct sim_model *m, struct sim_guest *g)
 {
     unsigned i = (unsigned)(g - m->guests);
     memmove(&m->guests[i], &m->guests[i + 1], (m->n - i - 1) * sizeof m->guests[0]);
-    m->n--;
+    id_index_drop(&m->by_uuid, --m->n);
+    for (; i < m->n; i++)
+        id_index_put(&m->by_uuid, i, &m->guests[i].cfg.uuid);
 }
 
 void sim_model_reboot(struct sim_model *m, const struct vi_id *boot_id)
 {
     m->n = 0;
+    id_index_clear(&m->by_uuid);
     m->next_domid = FIRST_DOMID;
     m->host.boot_id = *boot_id;
 }

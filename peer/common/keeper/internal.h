@@ -2,6 +2,7 @@
 #ifndef PEER_KEEPER_INTERNAL_H
 #define PEER_KEEPER_INTERNAL_H
 
+#include "peer/base/id_index.h"
 #include "peer/base/queue.h"
 #include "peer/common/keeper/keeper.h"
 
@@ -17,6 +18,7 @@ struct keeper {
     unsigned places; /* no later place of `guest` was ever used */
     VI_QUEUE(struct keeper_effect, KEEPER_EFFECTS) effects;
     struct kept_guest guest[KEEPER_GUESTS];
+    struct id_index by_uuid; /* also has places that are no longer used */
 };
 
 /* Writes all of the record but its owner. */

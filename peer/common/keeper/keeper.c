@@ -64,11 +64,12 @@ struct kept_guest *keeper_next(const struct keeper *k, unsigned *pos)
 
 struct kept_guest *keeper_find(const struct keeper *k, const struct vi_id *guest)
 {
-    struct kept_guest *g;
-    unsigned pos = 0;
-    while ((g = keeper_next(k, &pos)) && !vi_id_equal(&g->is.uuid, guest))
-        ;
-    return g;
+    unsigned place = id_index_find(&k->by_uuid, guest);
+
+    _Static_assert(KEEPER_GUESTS <= ID_INDEX_PLACES, "each record has a place");
+    while (place != ID_INDEX_NONE && !k->guest[place].used)
+        place = id_index_next(&k->by_uuid, place);
+    return place == ID_INDEX_NONE ? NULL : (struct kept_guest *)&k->guest[place];
 }
 
 struct kept_guest *keeper_kept(const struct keeper *k, const struct vi_id *guest,
@@ -198,6 +199,7 @@ static struct kept_guest *record_of(struct keeper *k, const struct vi_id *guest)
     memset(g, 0, sizeof *g);
     g->used = true;
     g->is.uuid = *guest;
+    id_index_put(&k->by_uuid, (unsigned)(g - k->guest), guest);
     return g;
 }
 

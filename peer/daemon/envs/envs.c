@@ -725,26 +725,30 @@ void envs_count_guests(struct daemon *d)
     envs_warn(d);
 }
 
-static bool was_there(const struct hv_guest *list, unsigned n, const struct hv_guest *g)
+static bool was_there(const struct hv_guest *list, const struct id_index *x,
+                      const struct hv_guest *g)
 {
-    for (unsigned i = 0; i < n; i++)
-        if (vi_id_equal(&list[i].uuid, &g->uuid) && list[i].incoming == g->incoming)
+    for (unsigned i = id_index_find(x, &g->uuid); i != ID_INDEX_NONE; i = id_index_next(x, i))
+        if (list[i].incoming == g->incoming)
             return true;
     return false;
 }
 
 void envs_say_changes(struct daemon *d, const struct hv_guest *guests, unsigned n)
 {
+    struct id_index listed = {0};
+
+    host_index_guests(&listed, guests, n);
     for (unsigned i = 0; i < n; i++) {
         struct env *e = envs_of_guest(d, &guests[i]);
         if (e && !guests[i].incoming &&
-            !was_there(host_guests(d)->guest, host_guests(d)->n, &guests[i]))
+            !was_there(host_guests(d)->guest, &host_guests(d)->by_uuid, &guests[i]))
             daemon_tell(d, EVENT_OF_GUEST, guests[i].name, "guest %s of %s is on this host now, %s",
                         guests[i].name, e->def.name, hv_state_name(guests[i].state));
     }
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         struct env *e = envs_of_guest(d, g);
-        if (e && !g->incoming && !was_there(guests, n, g))
+        if (e && !g->incoming && !was_there(guests, &listed, g))
             daemon_tell(d, EVENT_OF_GUEST, g->name, "guest %s of %s is no longer on this host",
                         g->name, e->def.name);
     }

@@ -530,13 +530,12 @@ void ethernet_withdraw_copy(struct daemon *d, const struct hv_guest *g)
 
 void ethernet_withdraw_gone(struct daemon *d, const struct hv_guest *guests, unsigned n)
 {
-    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
-        bool there = false;
-        for (unsigned k = 0; k < n && !there; k++)
-            there = vi_id_equal(&guests[k].uuid, &g->uuid);
-        if (!there)
+    struct id_index listed = {0};
+
+    host_index_guests(&listed, guests, n);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (id_index_find(&listed, &g->uuid) == ID_INDEX_NONE)
             ethernet_guest(d, g, false);
-    }
 }
 
 void ethernet_transferred(struct daemon *d, const struct vi_id *env, bool to_us,

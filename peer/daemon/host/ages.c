@@ -40,16 +40,18 @@ void host_ages_note(struct daemon *d, const struct hv_guest *guests, unsigned n)
     struct host_ages *had = &d->host->ages, now = {.n = n};
     bool first = !d->host->guests.known, watched = !first || load(d);
     bool changed = first || n != had->n;
+    struct id_index by_uuid = {0};
+
+    for (unsigned i = 0; i < had->n; i++)
+        id_index_put(&by_uuid, i, &had->guest[i].uuid);
     for (unsigned i = 0; i < n; i++) {
-        unsigned k = 0;
-        while (k < had->n && !vi_id_equal(&had->guest[k].uuid, &guests[i].uuid))
-            k++;
+        unsigned k = id_index_find(&by_uuid, &guests[i].uuid);
         now.guest[i].uuid = guests[i].uuid;
-        if (k < had->n)
+        if (k != ID_INDEX_NONE)
             now.guest[i].since = had->guest[k].since;
         else if (watched && !host_is_moving(d, &guests[i].uuid))
             now.guest[i].since = daemon_now();
-        changed |= k == had->n;
+        changed |= k == ID_INDEX_NONE;
     }
     *had = now;
     if (changed)

@@ -66,6 +66,11 @@ static void take(struct daemon *d, int err, const struct disk_info *disks, unsig
     k->n = n < DISKS_MAX ? n : DISKS_MAX;
     if (k->n)
         memcpy(k->disk, disks, k->n * sizeof *disks);
+
+    _Static_assert(DISKS_MAX <= ID_INDEX_PLACES, "each disk has a place");
+    id_index_clear(&k->by_id);
+    for (unsigned i = 0; i < k->n; i++)
+        id_index_put(&k->by_id, i, &disks[i].record.id);
 }
 
 static void on_list(void *arg, int err, const char *detail, const struct disk_info *disks,
@@ -200,10 +205,9 @@ const struct host_disks *host_disks(const struct daemon *d)
 
 const struct disk_info *host_disk(const struct daemon *d, const struct vi_id *id)
 {
-    for (unsigned i = 0; i < d->host->disks->n; i++)
-        if (vi_id_equal(&d->host->disks->disk[i].record.id, id))
-            return &d->host->disks->disk[i];
-    return NULL;
+    unsigned place = id_index_find(&d->host->disks->by_id, id);
+
+    return place == ID_INDEX_NONE ? NULL : &d->host->disks->disk[place];
 }
 
 bool host_disk_is_beside_pool(const struct daemon *d, const struct disk_info *k)

@@ -33,10 +33,17 @@ const struct hv_guest *host_guest_named(const struct daemon *d, const char *name
 
 const struct hv_guest *host_guest(const struct daemon *d, const struct vi_id *uuid)
 {
-    for (unsigned i = 0; i < d->host->guests.n; i++)
-        if (vi_id_equal(&d->host->guests.guest[i].uuid, uuid))
-            return &d->host->guests.guest[i];
-    return NULL;
+    unsigned place = id_index_find(&d->host->guests.by_uuid, uuid);
+
+    return place == ID_INDEX_NONE ? NULL : &d->host->guests.guest[place];
+}
+
+void host_index_guests(struct id_index *x, const struct hv_guest *guests, unsigned n)
+{
+    _Static_assert(HV_GUESTS_MAX <= ID_INDEX_PLACES, "each guest has a place");
+    id_index_clear(x);
+    for (unsigned i = 0; i < n; i++)
+        id_index_put(x, i, &guests[i].uuid);
 }
 
 /* A migration carries HANDOVER_DISKS disks at most, so a guest with more stays here. */
@@ -72,7 +79,10 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     struct daemon *d = arg;
     d->host->listing = false;
     d->host->machine.free_kb = d->host->free_kb;
-    if (d->host->hv_there)
+    if (err == VI_EPROTO)
+        daemon_warn(d, WARN_HYPERVISOR,
+                    "the agent's list of guests isn't whole, so Violin goes by an older one");
+    else if (d->host->hv_there && err != VI_ETIMEDOUT)
         daemon_warn(d, WARN_HYPERVISOR, NULL);
     if (err)
         return;
@@ -83,6 +93,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     host_ages_note(d, guests, n);
     memcpy(d->host->guests.guest, guests, n * sizeof *guests);
     d->host->guests.n = n;
+    host_index_guests(&d->host->guests.by_uuid, guests, n);
     d->host->hooks->pin(d, d->host->guests.guest, n);
     pin_those_with_many_disks(d);
     d->host->guests.known = true;
@@ -248,8 +259,8 @@ void host_guests_turn(struct daemon *d, vi_time now)
     host_starts_turn(d, now);
     if (d->host->listing && now - d->host->look > LIST_HANGS)
         daemon_warn(d, WARN_HYPERVISOR,
-                    "the agent doesn't answer: unless it builds a very large guest, use `systemctl "
-                    "restart violin`");
+                    "the agent doesn't answer, perhaps because it builds a very large guest: it is "
+                    "restarted after 15 minutes");
     if (host_guests_deadline(d) > now)
         return;
     d->host->next_list = now + LIST_EVERY;
@@ -274,6 +285,10 @@ vi_time host_guests_deadline(const struct daemon *d)
 
     if (h->listing)
         return VI_NEVER;
+    /* Each new guest asks for another list, which is outdated by the next one before it comes. */
+    if (!h->next_list && agent_client_has_backlog(h->agent) && !host_polls_wait(d) &&
+        !host_memory_comes(d))
+        return h->guests.at + LIST_EVERY;
     if (host_polls_wait(d) && STAILQ_EMPTY(&h->waiting) && host_guests_are_current(d) &&
         !host_memory_comes(d))
         return daemon_now() + LIST_EVERY;

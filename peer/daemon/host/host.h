@@ -3,6 +3,7 @@
 #ifndef PEER_HOST_HOST_H
 #define PEER_HOST_HOST_H
 
+#include "peer/base/id_index.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/common/link/client.h"
 #include "policy/policy.h"
@@ -27,7 +28,11 @@ struct host_guests {
     uint64_t dom0_cpu_ns; /* of the same look as the guests' counters; 0: not known */
     unsigned n;
     struct hv_guest guest[HV_GUESTS_MAX];
+    struct id_index by_uuid;
 };
+
+/* Makes x the index of a list's UUIDs. */
+void host_index_guests(struct id_index *x, const struct hv_guest *guests, unsigned n);
 
 /* The agent's latest list of disks. */
 struct host_disks {
@@ -48,6 +53,7 @@ struct host_disks {
     unsigned n_removed;
     unsigned n;
     struct disk_info disk[DISKS_MAX];
+    struct id_index by_id;
 };
 
 /* Who promises room to guests that aren't here yet, as a mask. */

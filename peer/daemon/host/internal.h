@@ -76,6 +76,7 @@ void host_reboots_listed(struct daemon *d);
 
 /* starts.c. The first is the memory of waiting guests to which nobody else has promised it. */
 uint64_t host_starts_kb(const struct daemon *d);
+bool host_start_waits(const struct daemon *d, const struct vi_id *guest);
 void host_starts_turn(struct daemon *d, vi_time now);
 void host_starts_close(struct host *h);
 

@@ -25,6 +25,16 @@ uint64_t host_starts_kb(const struct daemon *d)
     return kb;
 }
 
+bool host_start_waits(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct waiting_start *w;
+
+    STAILQ_FOREACH (w, &d->host->starts, link)
+        if (vi_id_equal(&w->description.uuid, guest))
+            return true;
+    return false;
+}
+
 static bool comes(const struct daemon *d, uint64_t more_kb)
 {
     uint64_t kb;

@@ -55,11 +55,13 @@ void host_view(void *daemon, const struct vi_id *guest, struct guest_view *out)
     out->unreachable = host_guests_unknown(d) != NULL;
     out->known = !out->unreachable && host_recovered(d) && host_guests_are_current(d);
 
-    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
-        if (vi_id_equal(&g->uuid, guest))
-            view_domain(d, g, out);
+    const struct id_index *listed = &host_guests(d)->by_uuid;
+    for (unsigned i = id_index_find(listed, guest); i != ID_INDEX_NONE;
+         i = id_index_next(listed, i))
+        view_domain(d, &host_guests(d)->guest[i], out);
     for (unsigned i = 0; i < d->host->n_reboots; i++)
         out->reboots |= vi_id_equal(&d->host->reboots[i].guest, guest);
+    out->awaits_memory = !out->here && host_start_waits(d, guest);
     view_migration(d, guest, out);
     view_protection(d, guest, out);
 }

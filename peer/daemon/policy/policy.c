@@ -510,9 +510,8 @@ void policy_guests_change(struct daemon *d, const struct hv_guest *guests, unsig
 {
     const struct host_guests *had = host_guests(d);
     unsigned same = 0;
-    for (unsigned i = 0; i < had->n; i++)
-        for (unsigned k = 0; k < n; k++)
-            same += vi_id_equal(&guests[k].uuid, &had->guest[i].uuid);
+    for (unsigned i = 0; i < n; i++)
+        same += host_guest(d, &guests[i].uuid) != NULL;
     if (had->known && (same < n || same < had->n || host_memory_comes(d)))
         (void)policy_is_younger(d, daemon_now());
 }

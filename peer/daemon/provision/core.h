@@ -481,6 +481,8 @@ struct provision_guest_view {
 };
 bool provision_guest_next(const struct provision *m, unsigned *pos,
                           struct provision_guest_view *out);
+/* The first of them that should run, and has a `why`. False: there is none. */
+bool provision_guest_hindered(const struct provision *m, struct provision_guest_view *out);
 
 /* ---- for tests ---- */
 

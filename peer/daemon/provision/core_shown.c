@@ -238,6 +238,16 @@ void provision_list(const struct provision *m, const struct vi_id *from,
     }
 }
 
+static bool should_run(const struct written *g)
+{
+    return !g->kept || g->is->want == WANT_RUN;
+}
+
+static const char *why_of(const struct written *g)
+{
+    return g->kept ? g->kept->why : g->making->why;
+}
+
 bool provision_guest_next(const struct provision *m, unsigned *pos,
                           struct provision_guest_view *out)
 {
@@ -250,11 +260,22 @@ bool provision_guest_next(const struct provision *m, unsigned *pos,
     out->env = g.is->env;
     out->number = g.is->number;
     out->head = g.is->head;
-    out->run = !g.kept || g.is->want == WANT_RUN;
+    out->run = should_run(&g);
     out->state = provision_state_word(state_of(m, &g));
-    out->why = g.kept ? g.kept->why : g.making->why;
+    out->why = why_of(&g);
     (void)guest_described(g.is, &out->description);
     return true;
+}
+
+/* This is asked after each step of any guest, so it decodes only one description. */
+bool provision_guest_hindered(const struct provision *m, struct provision_guest_view *out)
+{
+    struct written g;
+
+    for (unsigned pos = 0, before = 0; next_written(m, &pos, &g); before = pos)
+        if (should_run(&g) && why_of(&g)[0])
+            return provision_guest_next(m, &before, out);
+    return false;
 }
 
 const char *provision_making(const struct provision *m, const struct vi_id *guest)

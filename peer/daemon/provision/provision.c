@@ -620,13 +620,11 @@ static void count_kept(struct daemon *d)
 static void warn(struct daemon *d)
 {
     struct provision_guest_view v;
-    unsigned pos = 0;
-    while (provision_guest_next(d->provision->core, &pos, &v))
-        if (v.run && v.why[0]) {
-            daemon_warn(d, WARN_ENVMAKE, "%s is %s: %s", v.description.name, v.state, v.why);
-            return;
-        }
-    daemon_warn(d, WARN_ENVMAKE, NULL);
+
+    if (provision_guest_hindered(d->provision->core, &v))
+        daemon_warn(d, WARN_ENVMAKE, "%s is %s: %s", v.description.name, v.state, v.why);
+    else
+        daemon_warn(d, WARN_ENVMAKE, NULL);
 }
 
 void provision_guests_changed(struct daemon *d)

@@ -26,6 +26,7 @@ struct usage {
     bool unsaved;
     unsigned n;
     struct pending *pending; /* not in the store yet */
+    unsigned next_pending;   /* where a search begins: each list has its guests in the same order */
     struct usage_export exports[USAGE_EXPORTS];
     vi_time copied_at; /* when the last round of copies began */
     unsigned pulls;    /* that are under way */

@@ -94,9 +94,12 @@ void usage_close(struct daemon *d)
 
 static struct pending *pending_of(struct usage *u, const struct usage_row *account, uint32_t day)
 {
-    for (unsigned i = u->n; i-- > 0;)
-        if (u->pending[i].day == day && usage_same_account(&u->pending[i].row, account))
-            return &u->pending[i];
+    for (unsigned tried = 0; tried < u->n; tried++) {
+        struct pending *p = &u->pending[u->next_pending %= u->n];
+        u->next_pending++;
+        if (p->day == day && usage_same_account(&p->row, account))
+            return p;
+    }
 
     struct pending *all =
         u->n < PENDING_MOST ? realloc(u->pending, (u->n + 1) * sizeof *all) : NULL;

@@ -72,6 +72,13 @@ static void add_id_to_name(struct disk_record *r)
              r->id.b[0], r->id.b[1], r->id.b[2]);
 }
 
+static void put_at(struct disk_store *s, unsigned place, const struct disk_record *r)
+{
+    _Static_assert(DISKS_MAX <= ID_INDEX_PLACES, "each disk has a place");
+    s->disks[place] = *r;
+    id_index_put(&s->by_id, place, &r->id);
+}
+
 /* After a failure the name is still taken, which the caller finds out. */
 void store_free_name(struct disk_store *s, const char *name)
 {
@@ -146,7 +153,7 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
     if (is.kind == DISK_TRUE)
         store_remove_file(s, r, FALLBACK);
     store_remove_file(s, r, is.kind == DISK_TRUE ? PARTIAL : SAVED);
-    s->disks[there ? (size_t)(there - s->disks) : s->n++] = is;
+    put_at(s, there ? (unsigned)(there - s->disks) : s->n++, &is);
     return 0;
 }
 
@@ -173,7 +180,8 @@ void store_forget(struct disk_store *s, const struct disk_record *r)
     store_remove_file(s, r, VISITOR);
     store_remove_file(s, r, IDENTITY);
     (void)fsync(s->fd);
-    s->disks[r - s->disks] = s->disks[--s->n];
+    put_at(s, (unsigned)(r - s->disks), &s->disks[s->n - 1]);
+    id_index_drop(&s->by_id, --s->n);
 }
 
 bool store_read_record(const struct disk_store *s, const char *file, struct disk_record *r)
@@ -197,7 +205,7 @@ static void load(struct disk_store *s, const char *name)
         return;
     }
     r.worth = store_worth_of(s, &r);
-    s->disks[s->n++] = r;
+    put_at(s, s->n++, &r);
 }
 
 /* Removes bytes or a record that were being made for a disk that doesn't exist. If the disk has a
@@ -307,10 +315,7 @@ const struct disk_record *disk_store_at(const struct disk_store *s, unsigned i)
 
 const struct disk_record *disk_store_find(const struct disk_store *s, const struct vi_id *id)
 {
-    for (unsigned i = 0; i < s->n; i++)
-        if (vi_id_equal(&s->disks[i].id, id))
-            return &s->disks[i];
-    return NULL;
+    return disk_store_at(s, id_index_find(&s->by_id, id));
 }
 
 /* ---- a folder that changes */
@@ -338,6 +343,7 @@ static void follow_folder(struct disk_store *s)
     if (dup3(dirfd(d), s->fd, O_CLOEXEC) >= 0) {
         vi_log(VI_LOG_INFO, "disk", "%s is another folder now, and is read anew", s->folder);
         s->n = s->n_snaps = 0;
+        id_index_clear(&s->by_id);
         points_free(s);
         read_folder(s, d);
     }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "peer/base/id_index.h"
 #include "peer/base/clock.h"
 #include "xen/disks/snap.h"
 #include "xen/disks/store/storage.h"
@@ -37,6 +38,7 @@ struct disk_store {
     struct catalog *catalog; /* NULL: none has been read */
     unsigned n, n_snaps, n_points;
     struct disk_record disks[DISKS_MAX];
+    struct id_index by_id;
     struct store_snap snaps[SNAPS_MAX];
 };
 
