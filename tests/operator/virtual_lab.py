@@ -85,6 +85,9 @@ class Host:
     def stall(self, seconds):
         Request("stall", self.n, seconds).answer()
 
+    def stall_agent(self, seconds):
+        Request("stall agent", self.n, seconds).answer()
+
     def lose(self, share):
         Request("loss", self.n, share).answer()
 

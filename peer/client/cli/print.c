@@ -35,12 +35,16 @@ static const msgpack_object *get_n(const msgpack_object *map, const char *key, s
 
 const msgpack_object *cli_get(const msgpack_object *map, const char *key)
 {
-    const char *dot;
-    while ((dot = strchr(key, '.'))) {
-        map = get_n(map, key, (size_t)(dot - key));
-        key = dot + 1;
+    const msgpack_object *v = map;
+
+    for (size_t n;; key += n + 1) {
+        n = strcspn(key, ".|");
+        v = get_n(v, key, n);
+        if (!key[n] || (key[n] == '|' && v))
+            return v;
+        if (key[n] == '|')
+            v = map;
     }
-    return get_n(map, key, strlen(key));
 }
 
 bool cli_get_text(const msgpack_object *map, const char *key, char *out, size_t cap)

@@ -30,7 +30,7 @@ struct cli_field {
     enum cli_format format;
 };
 
-/* A value in a map, or NULL. A dotted key goes into inner maps. */
+/* A value in a map, or NULL. A dotted key goes into inner maps, and "a|b" is b if there is no a. */
 const msgpack_object *cli_get(const msgpack_object *map, const char *key);
 bool cli_get_text(const msgpack_object *map, const char *key, char *out, size_t cap);
 double cli_get_number(const msgpack_object *map, const char *key, double otherwise);

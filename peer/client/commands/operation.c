@@ -9,7 +9,7 @@ static const struct cli_field fields[] = {{"id", "ID", CLI_TEXT},
                                           {"state", "STATE", CLI_TEXT},
                                           {"done_pct", "DONE", CLI_PERCENT},
                                           {"since", "SINCE", CLI_TIME},
-                                          {"error.message", "WHY", CLI_TEXT},
+                                          {"error.message|note", "WHY", CLI_TEXT},
                                           {NULL, NULL, CLI_TEXT}};
 
 static int do_list(struct cli_client *c, struct args *a)

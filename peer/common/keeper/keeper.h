@@ -145,7 +145,8 @@ struct kept_guest {
 
     /* The core's own. */
     bool used;
-    unsigned rows;               /* that the store has, as a mask */
+    unsigned rows; /* that the store has, as a mask */
+    vi_time busy_since;
     bool unsaved, owner_unsaved; /* the store is behind, and the tick tries again */
     bool busy, wiped;
     bool ordered;  /* an operator waits for this start of a migrated guest */

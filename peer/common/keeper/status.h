@@ -56,7 +56,8 @@ struct guest_view {
     uint32_t domid;
     bool stops; /* it was asked to */
     bool reboots;
-    bool duplicate; /* another host has the original */
+    bool duplicate;     /* another host has the original */
+    bool awaits_memory; /* its domain is built when other guests have given that up */
 
     bool migrating; /* from or to this host */
     bool arrives, undecided;

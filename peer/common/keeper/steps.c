@@ -18,6 +18,7 @@
 #define ALONE_MOST    (10 * VI_SEC)   /* then the others are asked for the guest itself again */
 #define ASKED_TO_STOP (20 * VI_SEC)   /* then the guest is asked to power off again */
 #define LIST_LOST     (60 * VI_SEC)   /* without a list for so long, a failover has failed */
+#define SLOW_START    (20 * VI_SEC)   /* then it is said what an operation waits for */
 /* While something is under way, only the hypervisor's list shows how far it is. */
 #define BUSY_EVERY  (250 * VI_MSEC)
 #define QUIET_EVERY (5 * VI_SEC)
@@ -61,6 +62,7 @@ static void operate(const struct step *s, enum keeper_op op)
     fx->op = op;
     fx->falls_back = op == KEEPER_OP_CREATE && s->g->edit_refusal[0];
     s->g->busy = true;
+    s->g->busy_since = s->now;
 }
 
 __attribute__((format(printf, 2, 3))) static void tell(const struct step *s, const char *fmt, ...)
@@ -148,6 +150,25 @@ static void wait_because(const struct step *s, enum guest_reason reason, const c
     s->g->again = s->now + ASK_AGAIN;
 }
 
+/* The reason of a wait must not outlast it. A failure stays on show during the next attempt. */
+static void end_waiting(struct kept_guest *g)
+{
+    if (g->reason != REASON_NONE && g->reason != REASON_FAILED)
+        keeper_say(g, REASON_NONE, "");
+}
+
+/* Its operation may still succeed, so this is no failure. */
+static void say_what_is_slow(const struct step *s)
+{
+    struct kept_guest *g = s->g;
+    if (!g->starting || keeper_fails_over(g) || !(is_made(g) || g->ordered))
+        return;
+
+    keeper_say(g, REASON_NONE,
+               s->view.awaits_memory ? "other guests are still giving up memory for it"
+                                     : "the agent of its host hasn't started it yet");
+}
+
 static void leave_to_other(const struct step *s, const struct guest_found *other)
 {
     struct kept_guest *g = s->g;
@@ -231,6 +252,8 @@ static bool may_run(const struct step *s)
         f.writers = h->writers(h->arg, &s->g->is, why, sizeof why);
 
     verdict = may_run_here(&f);
+    if (verdict == RUN_YES)
+        end_waiting(s->g);
     s->g->reason = run_verdict_reason(verdict);
     s->g->cleared = verdict == RUN_YES || verdict == RUN_ASK_WRITERS;
     if (verdict != RUN_ASK_WRITERS)
@@ -437,6 +460,8 @@ static void step(const struct step *s)
         runs(s);
     else if (s->view.migrating && g->starting)
         wait_because(s, REASON_UNDECIDED, run_verdict_text(RUN_MIGRATING));
+    else if (!s->view.known && s->view.age > SLOW_START && g->reason == REASON_ASKING_HOSTS)
+        say_what_is_slow(s);
     if (s->view.migrating || !s->view.known)
         return;
 
@@ -487,6 +512,9 @@ void keeper_tick(struct keeper *k, vi_time now, vi_time wall)
         if (!s.g->busy && now >= s.g->again) {
             keeper_view(k, &s.g->is.uuid, &s.view);
             step(&s);
+        } else if (s.g->busy && now - s.g->busy_since > SLOW_START) {
+            keeper_view(k, &s.g->is.uuid, &s.view);
+            say_what_is_slow(&s);
         }
         if (!is_quiet(k, s.g))
             due = now + BUSY_EVERY;

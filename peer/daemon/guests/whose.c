@@ -174,10 +174,24 @@ static struct whose_wanted *wanted_of(struct daemon *d, const struct vi_id *gues
     return unused;
 }
 
+/* Has this host neither met another one before its start, nor since? */
+static bool is_alone(const struct daemon *d)
+{
+    struct gossip_member m;
+
+    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
+        if (!m.self)
+            return false;
+    return !d->guests->known_peers;
+}
+
 enum run_elsewhere guests_ask_elsewhere(void *arg, const struct guest_record *g,
                                         struct guest_found *out)
 {
     struct daemon *d = arg;
+    if (is_alone(d))
+        return ELSEWHERE_NO;
+
     struct whose_wanted *w = wanted_of(d, &g->uuid, true);
     if (!w)
         return ELSEWHERE_UNKNOWN;

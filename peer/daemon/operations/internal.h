@@ -26,7 +26,8 @@ struct running {
     struct operation op;
     struct vi_id env; /* whose owner has begun it; zero: nobody's */
     struct rpc_caller caller;
-    bool calling;                         /* its next call is under way */
+    bool calling; /* its next call is under way */
+    vi_time called_at;
     bool refused;                         /* its order was, so nobody has got its id */
     struct rpc_call *starter, *canceller; /* these wait for an answer, too */
     bool attached;                        /* a command does its work, */

@@ -205,6 +205,7 @@ void operations_turn(struct daemon *d, vi_time now)
         if (due(r) <= now) {
             operations_store(r);
             r->calling = true;
+            r->called_at = now;
             operations_call(r, &r->op.next, on_answer);
         }
         operations_tell(r, now);

@@ -12,17 +12,42 @@
 #define WAIT_MAX_S  600 /* another host's call stays for so long, even if its client has gone */
 #define OWNED_MAX   8   /* of one environment's owner at a time */
 #define READERS_MAX (OPERATIONS_MAX / 2) /* the rest is left to root */
+#define SLOW_ANSWER (20 * VI_SEC)
+
+/* host: as in an operation's call. */
+static const char *name_of(struct daemon *d, const char *host)
+{
+    struct vi_id id = d->me.id;
+
+    return host[0] && vi_id_parse(&id, host) ? host : net_member_name(d, &id);
+}
+
+/* The core can't know this, because it only sees answers. */
+static void write_whom_it_awaits(const struct running *r, struct vi_writer *w)
+{
+    struct daemon *d = r->d;
+    const char *called = name_of(d, r->op.next.host);
+    bool is_here = !strcmp(called, d->me.name);
+    char note[OPERATION_TEXT];
+
+    if (is_here && agent_client_is_late(host_agent(d)))
+        snprintf(note, sizeof note, "waiting for the agent of %s, which doesn't answer", called);
+    else if (!is_here && r->calling && daemon_now() - r->called_at > SLOW_ANSWER)
+        snprintf(note, sizeof note, "waiting for an answer from %s", called);
+    else
+        return;
+    put_text(w, "note", note);
+}
 
 static void write_one(const struct running *r, struct vi_writer *w, bool with_progress)
 {
-    struct vi_id host = r->d->me.id;
-    bool named = r->op.host[0] && vi_id_parse(&host, r->op.host);
-
     vi_open_map(w);
     put_text(w, "id", r->id);
-    put_text(w, "host", named ? r->op.host : net_member_name(r->d, &host));
+    put_text(w, "host", name_of(r->d, r->op.host));
     put_number(w, "since", operations_since(r));
     operation_write(&r->op, w, with_progress);
+    if (!r->op.over && !r->op.note[0])
+        write_whom_it_awaits(r, w);
     vi_close(w);
 }
 

@@ -16,6 +16,7 @@
 #include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/provision/deleted.h"
 #include "peer/daemon/provision/place/loads.h"
 
 #define LOOK_AGAIN      (200 * VI_MSEC)
@@ -83,6 +84,8 @@ bool policy_off_moved(struct daemon *d, const struct vi_id *guest, int err, cons
         return false;
     if (host_is_moving(d, guest))
         return true; /* an earlier handover has ended */
+    if (!err && e->is_new)
+        provision_disk_left_unused(d, guest);
     if (!err || (!e->call && e->kind != ERRAND_DRAIN)) {
         if (e->call) /* the event loop has stood still for the whole handover */
             rpc_error(e->call, VI_ESTATE, "it has migrated to %s", net_member_name(d, &e->peer));

@@ -14,6 +14,9 @@ void provision_disk_restored(struct provision *m, const struct vi_id *disk);
 
 /* disks.c: removes this host's stale copy, if `env remove` would. */
 void provision_disk_sweep(struct daemon *d, const struct vi_id *disk);
+/* A guest has left before its first start. Removes the stale copies of the disks that were made for
+ * it, which have nothing but their images. */
+void provision_disk_left_unused(struct daemon *d, const struct vi_id *guest);
 /* Before a stale copy is revived: a sweep goes by a list that may still show it as stale. */
 void provision_disk_keep(struct daemon *d, const struct vi_id *disk);
 

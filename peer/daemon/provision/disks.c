@@ -32,9 +32,10 @@ struct envdisks {
 
 static void end(struct envdisks *t, int err, const char *why)
 {
-    if (t->task == MAKE || t->task == WIPE)
+    if (t->task == MAKE || t->task == WIPE) {
         provision_seed_drop(t->d, &t->desc);
-    host_disks_changed(t->d);
+        host_disks_changed(t->d);
+    }
     t->done(t->arg, err, why);
     free(t);
 }
@@ -418,17 +419,11 @@ static void on_removed(void *arg, int err, const char *detail)
     free(s);
 }
 
-/* Removes a disk if it is an old copy. A true copy, or one that is arriving, belongs to a guest. */
-static void sweep(struct daemon *d, struct left_disk *l)
+/* A true copy, or one that is arriving, belongs to a guest. */
+static void remove_if_stale(struct daemon *d, const struct disk_info *k)
 {
-    const struct disk_info *orphan = orphan_of(d, &l->disk),
-                           *k = orphan ? orphan : host_disk(d, &l->disk);
     struct disks *all = host_disks(d)->ops;
     struct sweeping *s;
-    if (!k) {
-        forget_left(d, l);
-        return;
-    }
     if (k->record.kind != DISK_OLD)
         return;
     s = malloc(sizeof *s);
@@ -439,6 +434,47 @@ static void sweep(struct daemon *d, struct left_disk *l)
         free(s);
     else
         d->provision->sweeping++;
+}
+
+static void sweep(struct daemon *d, struct left_disk *l)
+{
+    const struct disk_info *orphan = orphan_of(d, &l->disk),
+                           *k = orphan ? orphan : host_disk(d, &l->disk);
+    if (k)
+        remove_if_stale(d, k);
+    else
+        forget_left(d, l);
+}
+
+struct unused {
+    struct daemon *d;
+    struct vi_id guest;
+};
+
+static void on_unused_listed(void *arg, int err)
+{
+    struct unused *u = arg;
+
+    for (unsigned i = 0; !err && i < GUEST_DISKS; i++) {
+        struct vi_id id;
+        guest_disk_id(&u->guest, i, &id);
+
+        const struct disk_info *k = host_disk(u->d, &id);
+        if (k && k->record.generation == 1) /* else it has been on another host before */
+            remove_if_stale(u->d, k);
+    }
+    free(u);
+}
+
+void provision_disk_left_unused(struct daemon *d, const struct vi_id *guest)
+{
+    struct unused *u = malloc(sizeof *u);
+    if (!u)
+        return; /* like any stale copy, it gives way when its room is needed */
+
+    *u = (struct unused){d, *guest};
+    if (host_disks_ask(d, on_unused_listed, u))
+        free(u);
 }
 
 void provision_disk_sweep(struct daemon *d, const struct vi_id *disk)

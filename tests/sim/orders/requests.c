@@ -118,6 +118,13 @@ static void stall(const struct request *r)
     answer_done(r);
 }
 
+/* host, seconds */
+static void stall_agent(const struct request *r)
+{
+    host_in(r->argument)->agent->stalled_until = lab_now() + seconds_in(&r->argument[1]);
+    answer_done(r);
+}
+
 /* ---- the network ---- */
 
 /* the longest delay in seconds, the share of datagrams that are lost */
@@ -221,6 +228,7 @@ static const struct {
              {"kill daemon", kill_daemon},
              {"power off", power_off},
              {"stall", stall},
+             {"stall agent", stall_agent},
              {"network", set_network},
              {"loss", set_loss},
              {"deafness", set_deafness}};

@@ -10,6 +10,7 @@ static void test_each_is_seen(void **state)
     struct kept_guest *g = &k.guest[0];
     (void)state;
     *g = good;
+    id_index_put(&k.by_uuid, 0, &good.is.uuid);
     assert_null(keeper_broken(&k));
 
     g->is.len = 0;

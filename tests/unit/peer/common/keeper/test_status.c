@@ -24,6 +24,7 @@ static void keep(enum guest_want want)
     k.booted = true;
     k.places = 1;
     *g = (struct kept_guest){.used = true, .is = {.origin = ORIGIN_MADE, .want = want, .len = 1}};
+    id_index_put(&k.by_uuid, 0, &g->is.uuid);
 }
 
 /* State and reason, then `state` of guest.show, guests and locate. */
@@ -146,11 +147,31 @@ static void test_stop_between_creation_and_start(void **state)
     assert_int_equal(step(paused, 0), KEEPER_OP_DESTROY);
 }
 
+static void test_a_slow_start_says_for_whom_it_waits(void **state)
+{
+    (void)state;
+    keep(WANT_RUN);
+    g->starting = g->busy = true;
+    g->busy_since = VI_SEC;
+    seen = empty;
+
+    keeper_tick(&k, 2 * VI_SEC, VI_SEC);
+    assert_string_equal(g->why, "");
+    keeper_tick(&k, VI_MIN, VI_SEC);
+    assert_non_null(strstr(g->why, "the agent"));
+
+    seen.awaits_memory = true;
+    keeper_tick(&k, VI_MIN, VI_SEC);
+    assert_non_null(strstr(g->why, "memory"));
+    assert_int_equal(g->reason, REASON_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_states),
                                        cmocka_unit_test(test_failover_runs_only_its_own_domain),
                                        cmocka_unit_test(test_stop_between_creation_and_start),
+                                       cmocka_unit_test(test_a_slow_start_says_for_whom_it_waits),
                                        cmocka_unit_test(test_failover_fails)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
