@@ -1,6 +1,11 @@
 /* `violin domains`, `federate` and `unfederate`: the domains that trust this one. */
 #include "peer/client/commands/internal.h"
 
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/common/keys/keys.h"
+
 static const struct cli_field domain_fields[] = {{"domain", "DOMAIN", CLI_TEXT},
                                                  {"state", "STATE", CLI_TEXT},
                                                  {"representative", "REPRESENTATIVE", CLI_TEXT},
@@ -13,6 +18,43 @@ static const struct cli_field domain_fields[] = {{"domain", "DOMAIN", CLI_TEXT},
                                                  {"takes_guests", "WE TAKE GUESTS", CLI_YESNO},
                                                  {NULL, NULL, CLI_TEXT}};
 
+#define LIMIT_TEXT 32
+
+static const struct limit {
+    const char *key, *name, *unit;
+} limits[] = {{"limit_guests", "guests", ""},
+              {"limit_memory_mib", "memory", " MiB"},
+              {"limit_cpu_pct", "CPU", " %"},
+              {"cpu_share_pct", "CPU share", " %"}};
+
+static const char *limit_text(const msgpack_object *domain, const struct limit *l,
+                              char out[LIMIT_TEXT])
+{
+    double value = cli_get_number(domain, l->key, 0);
+
+    if (value >= UINT32_MAX)
+        return "unlimited";
+    snprintf(out, LIMIT_TEXT, "%.0f%s", value, l->unit);
+    return out;
+}
+
+/* If there is a `before`, the limits that differ from it are shown with both values. */
+static void print_limits(const msgpack_object *domain, const msgpack_object *before)
+{
+    printf("Limits for %s:", cli_text(domain, "domain"));
+    for (const struct limit *l = limits; l < limits + ARRAY_SIZE(limits); l++) {
+        char old_text[LIMIT_TEXT], new_text[LIMIT_TEXT];
+        const char *is = limit_text(domain, l, new_text);
+        const char *was = before ? limit_text(before, l, old_text) : is;
+
+        printf("%s %s ", l == limits ? "" : ",", l->name);
+        if (strcmp(was, is) != 0)
+            printf("%s → ", was);
+        printf("%s", is);
+    }
+    printf("\n");
+}
+
 static void print_domains(const msgpack_object *r)
 {
     if (cli_get(r, "representative"))
@@ -20,6 +62,9 @@ static void print_domains(const msgpack_object *r)
     const msgpack_object *list = cli_get(r, "domains");
     if (list)
         cli_table(list, domain_fields, "this domain is federated with no other");
+    for (const msgpack_object *domain = NULL; cli_each(list, &domain);)
+        if (cli_is_true(domain, "takes_guests"))
+            print_limits(domain, NULL);
 }
 
 static int print_card(struct cli_client *c, const struct args *a)
@@ -39,36 +84,49 @@ static int print_card(struct cli_client *c, const struct args *a)
     return 0;
 }
 
+static void print_trust(const msgpack_object *r)
+{
+    const msgpack_object *before = cli_get(r, "before");
+    const char *domain = cli_text(r, "domain");
+
+    printf("This domain trusts %s (authority %s).", domain, cli_text(r, "authority"));
+    if (!before || !cli_text_is(r, "state", "federated"))
+        printf(" Nothing crosses until %s trusts this one, too; `violin domains` shows it.",
+               domain);
+    printf("\n");
+    if (before || cli_get_number(r, "limit_guests", 0) > 0)
+        print_limits(r, before);
+}
+
 static int do_federate(struct cli_client *c, struct args *a)
 {
-    uint64_t guests = 0, memory = UINT32_MAX, cpu = UINT32_MAX;
+    uint64_t guests = 0, memory = 0, cpu = 0, share = 0;
     msgpack_object r;
     char room[CLI_CODE_MAX];
-    const char *card;
-    int err;
     if (a->card)
         return print_card(c, a);
     if (a->n != 1)
         return cli_usage(
             "which domain? Use `violin federate CARD`; the other domain prints its card "
             "with `violin federate --card`");
-    card = cli_code("card", a->arg[0], room);
-    if (!card || !cli_number("`--guests`", a->guests, 0, UINT32_MAX, &guests) ||
+
+    const char *which = cli_code("card", a->arg[0], room);
+    if (!which || !cli_number("`--guests`", a->guests, 0, UINT32_MAX, &guests) ||
         !cli_amount("`--memory`", a->memory, "MiB", 0, UINT32_MAX, &memory) ||
-        !cli_number("`--cpu`", a->cpu, 0, UINT32_MAX, &cpu))
+        !cli_number("`--cpu`", a->cpu, 0, UINT32_MAX, &cpu) ||
+        !cli_number("`--cpu-share`", a->shares, 0, 100, &share))
         return CLI_USAGE;
-    const struct cli_param *p = CLI_PARAMS(P_TEXT("card", card), P_NUMBER("guests", guests),
-                                           P_NUMBER("memory_mib", guests ? memory : 0),
-                                           P_NUMBER("cpu_pct", guests ? cpu : 0));
-    err = cli_order(c, a, "federate", p, &r);
-    if (err || a->json)
-        return err;
-    if (cli_get(&r, "domain") && cli_get(&r, "authority"))
-        printf(
-            "This domain trusts %s (authority %s). Nothing crosses until %s trusts this one, too; "
-            "`violin domains` shows it.\n",
-            cli_text(&r, "domain"), cli_text(&r, "authority"), cli_text(&r, "domain"));
-    return 0;
+
+    /* A card that is cut short may look like a name. */
+    bool is_name = which != room && cert_name_ok(which) && !strstr(which, "violin-domain");
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT(is_name ? "domain" : "card", which), P_NUMBER_IF(a->guests, "guests", guests),
+        P_NUMBER_IF(a->memory, "memory_mib", memory), P_NUMBER_IF(a->cpu, "cpu_pct", cpu),
+        P_NUMBER_IF(a->shares, "cpu_share_pct", share));
+    int err = cli_order(c, a, "federate", p, &r);
+    if (!err && !a->json)
+        print_trust(&r);
+    return err;
 }
 
 static int do_unfederate(struct cli_client *c, struct args *a)
@@ -93,11 +151,14 @@ static const struct cli_option federate_options[] = {
              "change. No host of the other domain may run the first release of 0.2."),
     CLI_VALUE(
         "guests", 'G', "N", guests,
-        "Take in up to N of its guests; the default is 0, which only carries their Ethernet."),
+        "Take in up to N of its guests. At first it is 0, which only carries their Ethernet."),
     CLI_VALUE("memory", 'M', "MIB", memory,
               "Memory that these guests may have together, in MiB or like 64G."),
     CLI_VALUE("cpu", 'C', "PERCENT", cpu,
               "CPU that these guests may have together, in percent of one CPU."),
+    CLI_VALUE("cpu-share", 'S', "PERCENT", shares,
+              "The part of a full host that these guests keep against this domain's own, up to "
+              "that host's `foreign-shares`. At first it is 0, so they get what those leave."),
     {0}};
 
 const struct cli_command cli_domains_commands[] = {
@@ -107,10 +168,11 @@ const struct cli_command cli_domains_commands[] = {
      .text =
          "It shows which host represents this domain, and for each other domain whether it "
          "trusts this one, too, which host represents it, and how full it is. The last column says "
-         "whether this domain takes guests of that one, as `violin federate --guests` allows.",
+         "whether this domain takes guests of that one, as `violin federate --guests` allows. "
+         "If it does, the limits follow.",
      .call = {"domains", NULL, print_domains}},
     {.name = "federate",
-     .args = "[CARD]",
+     .args = "[CARD|DOMAIN]",
      .what = "Trust another domain.",
      .text =
          "Environments can then be in both domains. CARD is what `violin federate --card` prints "
@@ -118,7 +180,8 @@ const struct cli_command cli_domains_commands[] = {
          "domains "
          "have done this. Hosts of the other domain may then carry the Ethernet of environments "
          "that are allowed in both (see `violin env allow`), and with `--guests` run their "
-         "guests here. The same command with other limits changes them. This host needs the "
+         "guests here. Later the domain's name will do, and only the limits that you give change. "
+         "This host needs the "
          "capability `federate`.",
      .options = federate_options,
      .ask = do_federate},

@@ -39,6 +39,7 @@
 #define FEDERATION_STALE       (60 * VI_SEC) /* an older summary isn't used any more */
 #define FEDERATION_PUBLISH     (10 * VI_SEC) /* between summaries for the other representatives */
 #define FEDERATION_VIEW        (30 * VI_SEC) /* between views for the domain's own members */
+#define FEDERATION_SHARE_MOST  100           /* percent of a host */
 #define FEDERATION_CARD_PREFIX "violin-domain1-"
 #define FEDERATION_CARD_TEXT   1024
 
@@ -62,6 +63,7 @@ int federation_card_decode(struct federation_card *c, const char *text, const ch
  * CPU. All 0: none. */
 struct federation_limits {
     uint32_t guests, memory_mib, cpu_pct;
+    uint32_t cpu_share_pct; /* of a full host, which they keep against this domain's own guests */
 };
 
 struct federation_trust {

@@ -10,6 +10,8 @@
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/allow.h"
 
+#define GUESTS_MOST 10000
+
 /* If nothing was ever heard, the other domain may not trust this one yet. */
 static const char *state_of(const struct federation_domain *f, vi_time now)
 {
@@ -37,6 +39,14 @@ static void write_summary(struct vi_writer *w, const struct federation_summary *
     put_uint(w, "memory_free_mib", s->memory_free_mib);
 }
 
+static void write_limits(struct vi_writer *w, const struct federation_limits *l)
+{
+    put_uint(w, "limit_guests", l->guests);
+    put_uint(w, "limit_memory_mib", l->memory_mib);
+    put_uint(w, "limit_cpu_pct", l->cpu_pct);
+    put_uint(w, "cpu_share_pct", l->cpu_share_pct);
+}
+
 static void write_domain(struct daemon *d, struct vi_writer *w, const struct federation_domain *f,
                          vi_time now)
 {
@@ -61,11 +71,8 @@ static void write_domain(struct daemon *d, struct vi_writer *w, const struct fed
     }
     if (fresh)
         write_summary(w, &f->view.summary);
-    if (l->guests) {
-        put_uint(w, "limit_guests", l->guests);
-        put_uint(w, "limit_memory_mib", l->memory_mib);
-        put_uint(w, "limit_cpu_pct", l->cpu_pct);
-    }
+    if (l->guests)
+        write_limits(w, l);
     vi_close(w);
 }
 
@@ -117,43 +124,106 @@ void federation_do_federation_card(struct daemon *d, struct rpc_call *call)
     rpc_end(call);
 }
 
-/* A card's seeds don't count, since they are whichever hosts were alive when it was printed. */
-static bool is_trusted_so(struct daemon *d, const struct federation_card *card,
-                          const struct federation_limits *limits)
+/* Takes the card, or that of a domain which is trusted already. False: the call is answered. */
+static bool param_card(struct daemon *d, struct rpc_call *call, struct federation_card *card)
+{
+    char text[2 * FEDERATION_CARD_TEXT], name[CERT_NAME_MAX + 1];
+    const char *why;
+
+    if (!rpc_param_text(call, "domain", false, name, sizeof name) ||
+        !rpc_param_text(call, "card", !name[0], text, sizeof text))
+        return false;
+    if (name[0] && text[0])
+        return rpc_refuse(call, VI_EINVAL, "give either `card` or `domain`, not both");
+    if (!name[0]) {
+        int err = federation_card_decode(card, text, &why);
+        return !rpc_failed(call, err, why);
+    }
+
+    const struct federation_domain *f = federation_find(d, name);
+    if (!f)
+        return rpc_refuse(call, VI_ENOTFOUND,
+                          "`%s` is no domain's card, and no domain that this one trusts: `violin "
+                          "federate --card` prints a card, and `violin domains` lists the names",
+                          name);
+    *card = f->trust.with;
+    return true;
+}
+
+/* `limit` stays if the call doesn't name it. */
+static bool param_limit(struct rpc_call *call, const char *key, uint32_t most, uint32_t *limit)
+{
+    uint64_t value = *limit;
+    bool is_good = rpc_param_uint(call, key, most, &value);
+
+    *limit = (uint32_t)value;
+    return is_good;
+}
+
+static bool param_limits(struct rpc_call *call, struct federation_limits *l)
+{
+    return param_limit(call, "guests", GUESTS_MOST, &l->guests) &&
+           param_limit(call, "memory_mib", UINT32_MAX, &l->memory_mib) &&
+           param_limit(call, "cpu_pct", UINT32_MAX, &l->cpu_pct) &&
+           param_limit(call, "cpu_share_pct", FEDERATION_SHARE_MOST, &l->cpu_share_pct);
+}
+
+/* NULL for a card with an unknown authority: it inherits nothing from a domain of the same name. */
+static const struct federation_trust *trust_so_far(struct daemon *d,
+                                                   const struct federation_card *card)
 {
     const struct federation_domain *f = federation_find(d, card->domain);
+    if (!f)
+        return NULL;
 
-    return f && !memcmp(f->trust.with.authority, card->authority, sizeof card->authority) &&
-           !memcmp(&f->trust.limits, limits, sizeof *limits);
+    bool is_named = !memcmp(f->trust.with.authority, card->authority, sizeof card->authority);
+    bool is_successor = trust_has(d->keyring->trust, card->domain, card->authority);
+    return is_named || is_successor ? &f->trust : NULL;
+}
+
+/* Where none were set, no guests are taken, and only their number is a limit later. */
+static struct federation_limits limits_of(const struct federation_trust *t)
+{
+    bool are_set = t && (t->limits.guests || t->limits.memory_mib || t->limits.cpu_pct);
+
+    return are_set ? t->limits
+                   : (struct federation_limits){.memory_mib = UINT32_MAX, .cpu_pct = UINT32_MAX};
 }
 
 void federation_do_federate(struct daemon *d, struct rpc_call *call)
 {
-    char text[2 * FEDERATION_CARD_TEXT], why[400] = "";
-    uint64_t guests = 0, memory = 0, cpu = 0;
-    struct federation_limits limits;
     struct federation_card card;
-    const char *say;
+    char why[400] = "";
     struct vi_id a;
-    int err;
-    if (!rpc_param_text(call, "card", true, text, sizeof text) ||
-        !rpc_param_uint(call, "guests", 10000, &guests) ||
-        !rpc_param_uint(call, "memory_mib", UINT32_MAX, &memory) ||
-        !rpc_param_uint(call, "cpu_pct", UINT32_MAX, &cpu))
+    if (!param_card(d, call, &card))
         return;
-    err = federation_card_decode(&card, text, &say);
-    if (rpc_failed(call, err, say))
+
+    const struct federation_trust *had = trust_so_far(d, &card);
+    const struct federation_limits before = limits_of(had);
+    struct federation_limits limits = before;
+    if (!param_limits(call, &limits))
         return;
-    limits = (struct federation_limits){(uint32_t)guests, (uint32_t)memory, (uint32_t)cpu};
-    bool is_repeated = is_trusted_so(d, &card, &limits);
-    err = federation_federate(d, &card, &limits, why, sizeof why);
-    if (rpc_failed(call, err, why))
+
+    /* A card's seeds don't count, since they are whichever hosts were alive when it was printed. */
+    bool is_repeated = had && !memcmp(had->with.authority, card.authority, sizeof card.authority) &&
+                       !memcmp(&before, &limits, sizeof limits);
+    if (rpc_failed(call, federation_federate(d, &card, &limits, why, sizeof why), why))
         return;
-    cert_authority_id(&a, card.authority);
+
+    const struct federation_domain *f = federation_find(d, card.domain);
     struct vi_writer *w = rpc_begin_map(call);
+    cert_authority_id(&a, card.authority);
     put_text(w, "domain", card.domain);
     put_id(w, "authority", &a);
     put_bool(w, "changed", !is_repeated);
+    if (f)
+        put_text(w, "state", state_of(f, daemon_now()));
+    write_limits(w, &limits);
+    if (had) {
+        put_map(w, "before");
+        write_limits(w, &before);
+        vi_close(w);
+    }
     rpc_end(call);
 }
 

@@ -78,7 +78,7 @@ static void cards(void **state)
 static void trusts(void **state)
 {
     struct federation_trust t = {.with = a_card(2),
-                                 .limits = {4, 512, 200},
+                                 .limits = {4, 512, 200, 0},
                                  .version = 99,
                                  .cert_len = 300},
                             back;
@@ -89,6 +89,14 @@ static void trusts(void **state)
     CHECK_RECORD(FEDERATION_RECORD_TRUST, federation_trust, b, n);
     assert_int_equal(decode_signed(federation_trust, &back, b, (size_t)n), 0);
     assert_memory_equal(&back, &t, sizeof t);
+
+    int without_share = n;
+    t.limits.cpu_share_pct = 30;
+    n = encode_signed(federation_trust, &t, sk, b, sizeof b);
+    assert_int_equal(n, without_share + 1);
+    assert_int_equal(decode_signed(federation_trust, &back, b, (size_t)n), 0);
+    assert_memory_equal(&back, &t, sizeof t);
+
     t.with.seeds = 0;
     t.withdrawn = true;
     n = encode_signed(federation_trust, &t, sk, b, sizeof b);
