@@ -19,7 +19,8 @@ struct place_host place_host_of(const struct policy_load *l)
                                .free_kb = l->free_kb,
                                .capacity_pct = l->capacity_pct,
                                .claimed_pct = place_claimed_pct(l),
-                               .speed = l->speed};
+                               .speed = l->speed,
+                               .yielding_pct = l->yielding_pct};
 }
 
 static double claimed_with(const struct place_guest *g, const struct place_host *h)
@@ -56,9 +57,24 @@ bool place_is_better(const struct place_guest *g, const struct place_host *a,
 
 /* ---- domains ---- */
 
+static double served_as_own(const struct place_guest *g, const struct place_host *h)
+{
+    return served_part(served_limit_pct(h->capacity_pct), claimed_with(g, h) - h->yielding_pct);
+}
+
+static double served_as_visitor(const struct place_guest *g, const struct place_host *h)
+{
+    double yielding_pct = h->yielding_pct + claimed_with(g, h) - h->claimed_pct;
+
+    return served_leftover(served_limit_pct(h->capacity_pct), claimed_with(g, h), yielding_pct,
+                           SERVED_VISITORS);
+}
+
+typedef double served_fn(const struct place_guest *g, const struct place_host *h);
+
 /* The part of its demand that the slowest guest would get, at that speed; 0 if memory lacks. */
 static double slowest_on(const struct place_guest *g, unsigned guests, struct place_site site,
-                         uint32_t speed)
+                         uint32_t speed, served_fn *served)
 {
     double least = INFINITY;
 
@@ -70,7 +86,7 @@ static double slowest_on(const struct place_guest *g, unsigned guests, struct pl
                 best = h;
         if (!best)
             return 0;
-        least = fmin(least, served_with(g, best) * served_speed(best->speed, speed));
+        least = fmin(least, served(g, best) * served_speed(best->speed, speed));
         best->planned++;
     }
     return least;
@@ -83,10 +99,10 @@ struct place_home place_at_home(const struct place_guest *g, unsigned guests,
 
     for (const struct place_host *h = home->host; h < home->host + home->n; h++)
         speed = h->speed > speed ? h->speed : speed;
-    return (struct place_home){slowest_on(g, guests, *home, speed), speed};
+    return (struct place_home){slowest_on(g, guests, *home, speed, served_as_own), speed};
 }
 
-/* Guests that don't quite fit there slow that domain's own jobs, so they must gain clearly. */
+/* Guests that don't quite fit there have no reserve, so they must gain clearly. */
 static bool is_enough(double there, double at_home)
 {
     if (at_home >= SERVED_ENOUGH || at_home <= 0)
@@ -119,5 +135,11 @@ unsigned place_domain(const struct place_guest *g, unsigned guests, struct place
 bool place_is_worth_leaving(const struct place_guest *g, unsigned guests, struct place_home home,
                             const struct place_site *away)
 {
-    return is_enough(slowest_on(g, guests, *away, home.speed), home.slowest);
+    return is_enough(slowest_on(g, guests, *away, home.speed, served_as_own), home.slowest);
+}
+
+bool place_is_worth_visiting(const struct place_guest *g, unsigned guests, struct place_home home,
+                             const struct place_site *away)
+{
+    return is_enough(slowest_on(g, guests, *away, home.speed, served_as_visitor), home.slowest);
 }

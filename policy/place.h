@@ -16,9 +16,10 @@ struct place_guest {
 struct place_host {
     uint64_t total_kb, free_kb;
     double capacity_pct;
-    double claimed_pct; /* see place_claimed_pct() */
-    uint32_t speed;     /* as in struct policy_load */
-    unsigned planned;   /* guests of the same command that it is to get */
+    double claimed_pct;  /* see place_claimed_pct() */
+    uint32_t speed;      /* as in struct policy_load */
+    unsigned planned;    /* guests of the same command that it is to get */
+    double yielding_pct; /* what other domains' guests want of `claimed_pct`, and would give up */
 };
 
 /* Returns the CPU that a host's guests want, or may soon want. */
@@ -56,5 +57,8 @@ unsigned place_domain(const struct place_guest *g, unsigned guests, struct place
 /* Would the slowest of them get so much more on those hosts that they should be made there? */
 bool place_is_worth_leaving(const struct place_guest *g, unsigned guests, struct place_home home,
                             const struct place_site *away);
+/* The same for hosts of another domain, where they get only what its own guests leave. */
+bool place_is_worth_visiting(const struct place_guest *g, unsigned guests, struct place_home home,
+                             const struct place_site *away);
 
 #endif

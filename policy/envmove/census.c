@@ -13,7 +13,9 @@
 #define SPLIT_AFTER 2 /* counts in a row, since one may straddle the end of a move */
 #define COPIES      3 /* hosts that are told the whereabouts with each count */
 #define RETRY_MOST  (6 * VI_HOUR)
-#define HOME        0 /* its place in a census */
+#define HOME        0    /* its place in a census */
+#define DISPLACED   2    /* times as much CPU as abroad must await a job at a crowded home */
+#define ROOMY       0.65 /* of its demand; a displaced job that gets so much at home doesn't wait */
 
 vi_time envmove_census_period(const struct envmoves *s)
 {
@@ -68,24 +70,64 @@ static bool has_lasted(const struct envmoves *s, vi_time now, const struct envmo
     return t->fits_since && (double)(now - t->fits_since) > fmax((double)s->cfg.cooldown, copy);
 }
 
+static struct envmove_load load_of(const struct envmove_tally *abroad)
+{
+    return (struct envmove_load){.guests = abroad->guests,
+                                 .memory_kb = abroad->kb,
+                                 .size_kb = abroad->size_kb,
+                                 .pct = abroad->pct,
+                                 .busy_pct = abroad->busy_pct,
+                                 .traffic = abroad->traffic,
+                                 .served = 1 - abroad->lacking};
+}
+
 /* A job gains what its hosts abroad lack, and the time in which its traffic with what has stayed at
  * home fills the link. Guests that don't compute lose next to nothing. */
 static bool return_pays(const struct envmoves *s, const struct envmove_tally *abroad,
                         double traffic_at_home)
 {
-    const struct envmove_load job = {.guests = abroad->guests,
-                                     .memory_kb = abroad->kb,
-                                     .size_kb = abroad->size_kb,
-                                     .pct = abroad->pct,
-                                     .busy_pct = abroad->busy_pct,
-                                     .traffic = abroad->traffic,
-                                     .served = 1 - abroad->lacking};
+    const struct envmove_load job = load_of(abroad);
     struct envmove_price price = envmove_price(&s->cfg, &job);
     double filled = fmin(abroad->traffic, traffic_at_home) / s->cfg.bandwidth_kbps;
     double gaining_s = (double)s->cfg.horizon / VI_SEC - price.copy_s;
 
     return abroad->busy_pct <= 0 ||
            fmin(1, abroad->lacking + filled) * abroad->busy_pct / 100 * gaining_s > price.cost_s;
+}
+
+/* The part of its demand that it would get at home, beside the guests there; 0 if memory lacks. */
+static double served_at_home(const struct envmove_look *k, const struct envmove_tally *need)
+{
+    double kb = fmax((double)need->kb / need->guests, 1), places = 0;
+    double capacity_pct = 0, demand_pct = need->pct;
+
+    for (const struct envmove_seen *h = k->seen; h < k->seen + k->n_hosts; h++) {
+        places += fmax(floor((double)h->free_kb / kb), 0);
+        capacity_pct += h->capacity_pct;
+        demand_pct += h->capacity_pct - h->free_pct - envmove_yielding_pct(h);
+    }
+    return places >= need->guests ? served_part(capacity_pct, demand_pct) : 0;
+}
+
+/* Abroad it gets only what the lender's guests leave, and at home its share even of full hosts. */
+static bool is_displaced(const struct envmoves *s, const struct envmove_tally *abroad,
+                         double at_home)
+{
+    const struct envmove_load job = load_of(abroad);
+    struct envmove_price price = envmove_price(&s->cfg, &job);
+    double gaining_s = (double)s->cfg.horizon / VI_SEC - price.copy_s;
+
+    return at_home > DISPLACED * job.served &&
+           (at_home - job.served) * abroad->busy_pct / 100 * gaining_s > price.cost_s;
+}
+
+/* One count may have met a short peak. If the home is crowded, too, the job would slow those there,
+ * and either domain may soon have capacity again. So it waits for that a while. */
+static bool has_waited_enough(const struct envmoves *s, vi_time now, double at_home)
+{
+    vi_time since = s->census.of->displaced_since;
+
+    return since && now > since && (at_home >= ROOMY || now - since >= s->cfg.cooldown);
 }
 
 static bool may_return(const struct envmoves *s, vi_time now, const struct envmove_tally *abroad)
@@ -204,6 +246,12 @@ static void judge(struct envmoves *s, vi_time now, const struct envmove_look *ca
         is_whole(s, now, t, !abroad.guests);
     }
 
+    double at_home = abroad.guests ? served_at_home(capacity, &abroad) : 0;
+    if (!t->is.by_policy || abroad.by_order || !is_displaced(s, &abroad, at_home))
+        t->displaced_since = 0;
+    else if (!t->displaced_since)
+        t->displaced_since = now;
+
     if (!s->cfg.automatic || now < t->retry_at || !abroad.guests)
         return;
     if (domains > 1 && t->splits >= SPLIT_AFTER)
@@ -212,6 +260,9 @@ static void judge(struct envmoves *s, vi_time now, const struct envmove_look *ca
     else if (may_return(s, now, &abroad))
         gather_at(s, now, HOME, "its home has capacity again, so it returns",
                   (struct policy_outlook){1 - abroad.lacking, 1});
+    else if (has_waited_enough(s, now, at_home))
+        gather_at(s, now, HOME, "the other domain needs its CPUs, so it returns",
+                  (struct policy_outlook){1 - abroad.lacking, at_home});
 }
 
 /* ---- counting: first the guests here, then this domain's capacity; meanwhile other domains ----
@@ -233,7 +284,7 @@ static void begin(struct envmoves *s, vi_time now, struct envmove_tracked *t)
     c->n = 1 + s->cfg.hooks.domains(s->cfg.hooks.arg, &t->is.env, 0, -INFINITY, c->domain + 1,
                                     ENVMOVE_DOMAINS);
     if (c->n == 1 || !s->cfg.hooks.env(s->cfg.hooks.arg, &t->is.env, &e)) {
-        t->fits_since = 0;
+        t->fits_since = t->displaced_since = 0;
         return;
     }
 
@@ -294,7 +345,7 @@ static void attend(struct envmoves *s, vi_time now, struct envmove_tracked *t)
 
     t->next = now + envmove_census_period(s);
     if (!envmove_may_be_abroad(s, &t->is.env)) {
-        t->fits_since = 0;
+        t->fits_since = t->displaced_since = 0;
         is_whole(s, now, t, true);
     } else if (s->represents) {
         begin(s, now, t);

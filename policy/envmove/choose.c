@@ -58,6 +58,7 @@ static void add(struct envmove_choice *c, const struct envmove_guest *g,
     l->size_kb += g->size_kb;
     l->pct += g->pct;
     l->busy_pct += g->busy_pct;
+    c->visits |= g->visit.is;
     c->age = g->age > c->age ? g->age : c->age;
     if (h->speed && (!c->speed || h->speed < c->speed))
         c->speed = h->speed;
@@ -86,8 +87,8 @@ static double served(const struct envmove_choice *c, struct hosts hosts)
     for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++)
         for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++)
             if (goes(g) && vi_id_equal(&g->env, &c->env)) {
-                served_pct += g->pct * envmove_served(h);
-                slowest = g->busy_pct > 0 ? fmin(slowest, envmove_served(h)) : slowest;
+                served_pct += g->pct * envmove_served(h, g);
+                slowest = g->busy_pct > 0 ? fmin(slowest, envmove_served(h, g)) : slowest;
             }
     return c->load.busy_pct > 0 || c->load.pct <= 0 ? slowest : served_pct / c->load.pct;
 }
@@ -149,13 +150,22 @@ struct relief {
     double least;         /* the smallest lack of a host */
 };
 
-static struct relief relief_of(struct hosts hosts, const struct vi_id *env, enum resource r)
+/* An environment of this domain doesn't leave for the sake of visitors. */
+static double yields_to(const struct envmove_seen *h, const struct envmove_choice *c,
+                        enum resource r)
 {
+    return r == CPU && !c->visits ? envmove_yielding_pct(h) : 0;
+}
+
+static struct relief relief_of(struct hosts hosts, const struct envmove_choice *c, enum resource r)
+{
+    const struct vi_id *env = &c->env;
     struct relief x = {.least = INFINITY};
     double smallest = INFINITY, usable = 0;
 
     for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++) {
-        double lack = lack_of(h, r, 0), left = lack_of(h, r, freed_on(h, env, r));
+        double yields = yields_to(h, c, r);
+        double lack = lack_of(h, r, yields), left = lack_of(h, r, yields + freed_on(h, env, r));
 
         if (lack <= 0)
             continue;
@@ -195,6 +205,15 @@ static double gaining_s(const struct envmove_config *cfg, const struct envmove_l
     return horizon_s - (l->busy_pct > 0 ? copy_s : 0);
 }
 
+static double yielding_without(const struct envmove_seen *h, const struct vi_id *env)
+{
+    double sum = 0;
+
+    for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++)
+        sum += goes(g) && vi_id_equal(&g->env, env) ? 0 : g->visit.yielding_pct;
+    return sum;
+}
+
 /* How much faster all jobs go together if that environment leaves, and gets all that it wants. */
 static double jobs_sped_up(const struct envmove_choice *all, unsigned n, const struct vi_id *env,
                            struct hosts hosts)
@@ -205,9 +224,12 @@ static double jobs_sped_up(const struct envmove_choice *all, unsigned n, const s
         after[i] = 1;
     for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++) {
         double left_pct = h->capacity_pct - h->free_pct - freed_on(h, env, CPU);
-        double part = served_part(h->capacity_pct, left_pct);
+        double yielding_pct = yielding_without(h, env);
+        double own = served_part(h->capacity_pct, left_pct - yielding_pct);
+        double visitors = served_leftover(h->capacity_pct, left_pct, yielding_pct, 0);
 
-        for (const struct envmove_guest *g = h->guest; part < 1 && g < h->guest + h->n; g++) {
+        for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++) {
+            double part = g->visit.is ? fmax(visitors, envmove_served(h, g)) : own;
             unsigned i =
                 g->busy_pct > 0 && !vi_id_equal(&g->env, env) ? index_of(all, n, &g->env) : n;
             if (i < n)
@@ -221,7 +243,7 @@ static double jobs_sped_up(const struct envmove_choice *all, unsigned n, const s
 
 static void judge(struct envmove_choice *c, const struct envmove_config *cfg, struct hosts hosts)
 {
-    struct relief pct = relief_of(hosts, &c->env, CPU), kb = relief_of(hosts, &c->env, MEMORY);
+    struct relief pct = relief_of(hosts, c, CPU), kb = relief_of(hosts, c, MEMORY);
     double freed_pct = pct.before - pct.after;
 
     c->solves = pct.after < 1 && kb.after < 1;
@@ -280,8 +302,10 @@ static int better(const void *x, const void *y)
 {
     const struct ranked *p = x, *q = y;
     const struct envmove_choice *a = p->is, *b = q->is;
-    int order = b->solves - a->solves;
+    int order = b->visits - a->visits;
 
+    if (!order)
+        order = b->solves - a->solves;
     if (!order && a->solves)
         order = greater_first(price(b), price(a));
     if (!order && !a->solves)

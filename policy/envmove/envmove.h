@@ -93,6 +93,7 @@ struct envmove_guest {
     /* The network traffic of those, and of whatever would stay behind, in KiB/s. */
     double traffic, traffic_behind;
     double busy_pct; /* the part of `pct` that guests want which compute, as a job's ranks do */
+    struct policy_visit visit;
 };
 
 /* What a host tells about itself. */
@@ -152,7 +153,8 @@ struct envmove_hooks {
     struct vi_id (*former_host)(void *arg, const struct vi_id *uuid);
     /* Is a handover bringing this guest here, with its needs reserved? */
     bool (*arriving)(void *arg, const struct vi_id *uuid);
-    /* Is there room for this, beside everything that is promised and what leases reserve? */
+    /* Is there room for this, beside everything that is promised and what leases reserve? A pct of
+     * 0 asks only for the memory. */
     int (*can_take)(void *arg, uint64_t kb, double pct, uint64_t leased_kb, double leased_pct,
                     char *why, size_t cap);
     /* Returns the known rules of all environments, valid until the next call. The places in them
@@ -410,8 +412,10 @@ struct envmove_load {
     double served; /* the part of their demand that they get; of a job, its slowest guest's */
 };
 
-/* The part of their demand that a host's guests get. */
-double envmove_served(const struct envmove_seen *h);
+/* The demand of a host's listed visitors that gives way to the domain's own guests. */
+double envmove_yielding_pct(const struct envmove_seen *h);
+/* The part of its demand that a guest of that host gets. */
+double envmove_served(const struct envmove_seen *h, const struct envmove_guest *g);
 
 struct envmove_price {
     double copy_s; /* until all have arrived */
@@ -425,6 +429,7 @@ struct envmove_choice {
     uint32_t speed;        /* of the slowest host that it has here */
     double gain_s, cost_s; /* in CPU seconds */
     vi_time age;           /* how long the environment's first guest has been in this domain */
+    bool visits;           /* it is another domain's */
     bool solves;           /* nothing would be short any more */
 };
 /* Lists the environments whose leaving helps the domain, the best first, and only those for which a

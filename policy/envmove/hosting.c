@@ -25,7 +25,7 @@ struct envmove_tally envmove_count(const struct envmoves *s, const struct envmov
             t.busy_pct += g->busy_pct;
             t.traffic += g->traffic;
             if (g->busy_pct > 0)
-                t.lacking = fmax(t.lacking, 1 - envmove_served(h));
+                t.lacking = fmax(t.lacking, 1 - envmove_served(h, g));
             t.by_order |= g->by_order;
         }
     return t;

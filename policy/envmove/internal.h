@@ -238,6 +238,7 @@ struct envmove_room {
     enum envmove_phase phase;
     struct vi_id move, lead, domain, home;
     bool at_home;
+    bool crowds;        /* the guests come home, and only their memory is reserved */
     bool is_given_back; /* and therefore ROOM_REFUSED */
     struct envmove_limits limits;
     struct envmove_places plan;
@@ -324,7 +325,8 @@ struct envmove_tracked {
     /* The rest is the representative's. */
     bool whole;
     unsigned splits, at_home, abroad; /* how often in a row it was found split, and how */
-    vi_time fits_since; /* home has had capacity for the guests abroad; 0: it hasn't */
+    vi_time fits_since;      /* home has had capacity for the guests abroad; 0: it hasn't */
+    vi_time displaced_since; /* it has got much less abroad than it would at home; 0: it hasn't */
     unsigned tries;
     vi_time retry_at;
 };

@@ -9,6 +9,10 @@
 #include "peer/base/err.h"
 
 #define WORTHWHILE 1.25 /* times the CPU time that an environment gets here */
+/* A visitor gets next to nothing here, so any place would seem worthwhile. It goes on only for this
+ * part of its demand, or it would soon have to leave that domain, too. */
+#define VISITOR_LEAST 0.75
+#define STARVING      0.5 /* a visitor that lacks more of its demand has no cooldown */
 
 /* ---- looking ---- */
 
@@ -152,6 +156,11 @@ void envmove_look_tick(struct envmoves *s, vi_time now)
     }
 }
 
+static bool starves(const struct envmove_guest *g)
+{
+    return g->visit.lacking > STARVING;
+}
+
 static void answer(struct envmoves *s, vi_time now, const struct vi_id *from,
                    const struct envmove_msg *m)
 {
@@ -164,8 +173,8 @@ static void answer(struct envmoves *s, vi_time now, const struct vi_id *from,
         a.seen.more += a.seen.n - ENVMOVE_SEEN;
         a.seen.n = ENVMOVE_SEEN;
     }
-    for (unsigned i = 0; i < a.seen.n; i++)
-        a.seen.guest[i].stays |= envmove_recent(s, now, &a.seen.guest[i].env);
+    for (struct envmove_guest *g = a.seen.guest; g < a.seen.guest + a.seen.n; g++)
+        g->stays |= envmove_recent(s, now, &g->env) && !starves(g);
     (void)envmove_leased(s, &kb, &pct);
     a.seen.free_kb -= (int64_t)kb;
     a.seen.free_pct -= pct;
@@ -268,13 +277,24 @@ static vi_time horizon(const struct envmoves *s)
 struct may {
     struct envmoves *s;
     vi_time now;
+    const struct envmove_seen *seen;
+    unsigned n_seen;
 };
+
+static bool must_cool_down(const struct may *m, const struct vi_id *env)
+{
+    for (const struct envmove_seen *h = m->seen; h < m->seen + m->n_seen; h++)
+        for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++)
+            if (starves(g) && vi_id_equal(&g->env, env))
+                return false;
+    return envmove_recent(m->s, m->now, env);
+}
 
 static bool may_leave(void *arg, const struct vi_id *env)
 {
     struct may *m = arg;
     struct vi_id domain;
-    return !envmove_recent(m->s, m->now, env) && !envmove_lead_busy(m->s, env) &&
+    return !must_cool_down(m, env) && !envmove_lead_busy(m->s, env) &&
            m->s->cfg.hooks.domains(m->s->cfg.hooks.arg, env, 0, 0, &domain, 1) > 0;
 }
 
@@ -299,6 +319,9 @@ static void put_off(struct envmoves *s, vi_time now)
 static double least_part(const struct envmove_choice *c)
 {
     double part = c->load.pct > 0 ? WORTHWHILE * c->load.served : 1;
+
+    if (c->visits)
+        part = fmax(part, VISITOR_LEAST);
     return part < 1 && part * c->gain_s > c->cost_s ? part : 1;
 }
 
@@ -314,6 +337,8 @@ static void next_choice(struct envmoves *s, vi_time now)
         unsigned n = s->cfg.hooks.domains(s->cfg.hooks.arg, &c->env, c->load.memory_kb,
                                           c->load.pct * part, domains, ENVMOVE_DOMAINS);
         vi_rng_id(s->rng, &id);
+        if (c->visits) /* or its home would take that for an order */
+            envmove_mark_by_policy(&id, &c->env);
         if (n > 0 && !s->cfg.automatic) {
             envmove_tell(
                 s, &id, &c->env,
@@ -387,7 +412,6 @@ static void watch_for_new_room(struct envmoves *s, vi_time now)
 
 void envmove_decide_tick(struct envmoves *s, vi_time now)
 {
-    struct may may = {.s = s, .now = now};
     struct envmove_look *k;
     struct envmove_seen *seen;
     unsigned n = 0;
@@ -407,6 +431,7 @@ void envmove_decide_tick(struct envmoves *s, vi_time now)
         if (k->answered[i])
             seen[n++] = seen[i];
 
+    struct may may = {s, now, seen, n};
     struct envmove_config cfg = s->cfg;
     cfg.horizon = horizon(s);
     s->n_choices = envmove_choose(&cfg, seen, n, may_leave, &may, s->choice, ENVMOVE_CHOICES);

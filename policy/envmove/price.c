@@ -8,9 +8,20 @@
 #define UPKEEP_PCT 5.0  /* what the migration of an idle guest is worth */
 #define TALKS      64.0 /* KiB/s of each guest from which traffic counts */
 
-double envmove_served(const struct envmove_seen *h)
+double envmove_yielding_pct(const struct envmove_seen *h)
 {
-    return served_part(h->capacity_pct, h->capacity_pct - h->free_pct);
+    double sum = 0;
+
+    for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++)
+        sum += g->visit.yielding_pct;
+    return sum;
+}
+
+double envmove_served(const struct envmove_seen *h, const struct envmove_guest *g)
+{
+    if (g->visit.is)
+        return 1 - g->visit.lacking;
+    return served_part(h->capacity_pct, h->capacity_pct - h->free_pct - envmove_yielding_pct(h));
 }
 
 /* Each guest works at half speed while it is copied, and not at all in its pause. Guests that

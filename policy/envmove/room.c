@@ -92,7 +92,7 @@ static void ask_lease(struct envmoves *s, vi_time now, struct envmove_room *r, u
                             .guest = g->uuid,
                             .peer = g->from,
                             .kb = g->kb,
-                            .pct = g->pct};
+                            .pct = r->crowds ? 0 : g->pct};
     m.n = envmove_asking(&r->place[i].asked, now);
     envmove_send(s, now, &r->place[i].host, &m);
 }
@@ -227,6 +227,30 @@ static uint32_t slowest_place(const struct envmove_room *r, const struct envmove
     return least < ENVMOVE_VERSION_MOST ? least : ENVMOVE_VERSION_MOST;
 }
 
+/* A job may get next to nothing abroad. So even a home without free CPUs takes it back, if an
+ * operator says so, or if the census has found it displaced. */
+static bool may_crowd(struct envmoves *s, const struct envmove_room *r)
+{
+    const struct envmove_tracked *t = envmove_tracked(s, &r->plan.env);
+    bool is_ordered = !envmove_is_marked(&r->move, &r->plan.env);
+
+    return r->at_home && (is_ordered || (t && t->displaced_since));
+}
+
+/* Gives every host the same CPU more, so that all guests fit, and still go to the emptiest ones. */
+static void overbook(struct envmove_bin *bins, unsigned n_bins, const struct envmove_item *items,
+                     unsigned n)
+{
+    double least_pct = 0, all_pct = 0;
+
+    for (unsigned i = 0; i < n_bins; i++)
+        least_pct = fmin(least_pct, bins[i].free_pct);
+    for (unsigned i = 0; i < n; i++)
+        all_pct += items[i].pct;
+    for (unsigned i = 0; i < n_bins; i++)
+        bins[i].free_pct += all_pct - least_pct;
+}
+
 static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
 {
     static struct envmove_bin bins[ENVMOVE_HOSTS];
@@ -257,7 +281,14 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
         items[i].pct =
             fmin(policy_level(r->plan.g[i].pct, s->cfg.range_high), envmove_largest_pct(k));
     }
-    if (envmove_plan(&r->shifts, bins, n, items, r->plan.n, most, rules, why, sizeof why)) {
+    int err = envmove_plan(&r->shifts, bins, n, items, r->plan.n, most, rules, why, sizeof why);
+
+    r->crowds = err && may_crowd(s, r);
+    if (r->crowds) {
+        overbook(bins, n, items, r->plan.n);
+        err = envmove_plan(&r->shifts, bins, n, items, r->plan.n, 0, rules, why, sizeof why);
+    }
+    if (err) {
         refuse(s, now, r, why);
         return;
     }

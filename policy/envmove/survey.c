@@ -114,6 +114,7 @@ static struct envmove_guest of_guest(const struct policy *p, vi_time now,
     out.pct = needs.pct;
     out.age = policy_age(p, now, &g->uuid);
     out.busy_pct = policy_is_busy(p, &g->uuid) ? out.pct : 0;
+    out.visit = policy_visit(p, &g->uuid);
     out.stays = policy_moves_left(p, now, &g->env) == 0 || policy_settles(p, now, &g->uuid);
     return out;
 }
@@ -148,6 +149,7 @@ static void sum_up(struct envmove_seen *out, const struct envmove_guest *g, stru
         out->guest[out->n++] = (struct envmove_guest){.uuid = g->uuid, .env = g->env};
 
     sum->stays |= g->stays;
+    sum->visit.yielding_pct += g->visit.yielding_pct;
     if (!g->movable || !g->running) {
         sum->traffic_behind += t.all / 1024;
         return;
@@ -159,6 +161,8 @@ static void sum_up(struct envmove_seen *out, const struct envmove_guest *g, stru
     sum->size_kb += g->size_kb;
     sum->pct += g->pct;
     sum->busy_pct += g->busy_pct;
+    sum->visit.is |= g->visit.is;
+    sum->visit.lacking = fmax(sum->visit.lacking, g->visit.lacking);
     sum->age = g->age > sum->age ? g->age : sum->age;
     sum->traffic += t.all / 1024;
     if (on_lan)

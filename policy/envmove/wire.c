@@ -183,7 +183,11 @@ static const struct codec further_fields = CODEC(further, CODEC_UNBOUNDED, F_TUP
     F_ROUNDED(further, g.traffic_behind, 1, UINT32_MAX),
     F_OPTIONAL(F_BOOL(further, g.edited),
         F_OPTIONAL(F_NAME(further, edited_name, vi_text_is_printable),
-            F_OPTIONAL(F_ROUNDED(further, g.busy_pct, 1, PCT_MAX)))),
+            F_OPTIONAL(F_ROUNDED(further, g.busy_pct, 1, PCT_MAX),
+                F_OPTIONAL(
+                    F_BOOL(further, g.visit.is),
+                    F_ROUNDED(further, g.visit.yielding_pct, 1, PCT_MAX),
+                    F_ROUNDED(further, g.visit.lacking, 100, 100))))),
     F_LATER));
 
 static void write_further(struct vi_writer *w, const void *seen)
@@ -218,6 +222,7 @@ static void read_further(struct vi_reader *r, void *seen)
         g->traffic_behind = x.g.traffic_behind;
         g->edited = x.g.edited;
         g->busy_pct = x.g.busy_pct < g->pct ? x.g.busy_pct : g->pct;
+        g->visit = x.g.visit;
         if (x.edited_name[0])
             memcpy(s->edited_name, x.edited_name, sizeof s->edited_name);
     }

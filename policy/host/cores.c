@@ -108,7 +108,8 @@ void cores_consider(struct policy *p, vi_time now)
             continue;
 
         double net = best_gain(p, now, g) - payoff_precaution_cost(p, g);
-        if (net > most) {
+        bool is_same_kind = !best || g->is_visitor == best->is_visitor;
+        if (is_same_kind ? net > most : g->is_visitor && net > 0) {
             most = net;
             best = g;
         }

@@ -7,9 +7,11 @@
 #include "policy/host/job/capacity.h"
 #include "policy/host/job/served.h"
 #include "policy/host/shares.h"
+#include "policy/host/visitors.h"
 
-#define WEIGHT_MOST 65535.0
-#define LEAST_PCT   5.0
+#define WEIGHT_MOST  65535.0
+#define LEAST_PCT    5.0
+#define USUAL_SHARES 100
 /* Weights divide what is contended, so even on a host of one CPU this gives dom0 most of it. */
 #define MIGRATION_CLAIM_PCT 800.0
 #define WEIGHT_STEP         0.05 /* a weight is only changed if it differs by more than this part */
@@ -46,46 +48,56 @@ struct division {
     double more[POLICY_GUESTS]; /* than its share, to be in its range */
 };
 
-/* Another domain makes nodes here because CPUs are idle. That must cost this domain's next job
- * little. Guests that have migrated here have paid for their place, and keep their shares. */
-static bool all_started_here(const struct policy *p, const struct vi_id *env)
-{
-    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
-        if (g->used && vi_id_equal(&g->in.env, env) && !g->started_here)
-            return false;
-    return true;
-}
-
-static struct share_env *env_of(const struct policy *p, struct shares *s, const struct vi_id *id)
+/* Guests that this domain's operators have started in another domain's environment count as an
+ * environment of their own, whose shares that domain can't raise. */
+static struct share_env *env_of(const struct policy *p, struct shares *s,
+                                const struct guest_state *g)
 {
     struct share_env *e = s->env;
     for (; e < s->env + s->n_envs; e++)
-        if (vi_id_equal(&e->is.id, id))
+        if (vi_id_equal(&e->is.id, &g->in.env) && e->visits == g->is_visitor)
             return e;
 
+    const struct policy_env *known = policy_env_of(p, g);
     s->n_envs++;
-    *e = (struct share_env){.is = {.id = *id, .shares = 100}};
-    for (unsigned i = 0; i < p->n_envs; i++)
-        if (vi_id_equal(&p->envs[i].id, id))
-            e->is = p->envs[i];
-    if (e->is.foreign && all_started_here(p, id))
-        e->is.shares = (uint32_t)fmax(1, round(e->is.shares * p->cfg.foreign_part));
+    *e = (struct share_env){.is = {.id = g->in.env, .shares = USUAL_SHARES},
+                            .visits = g->is_visitor};
+    if (known)
+        e->is = *known;
+    if (e->is.foreign && !e->visits)
+        e->is.shares = USUAL_SHARES;
     return e;
+}
+
+/* Finds the environments of the running visitors, or of all other running guests. Returns the
+ * number of these guests. */
+static unsigned list_envs(const struct policy *p, struct shares *s, bool visitors,
+                          struct share_env **its)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < p->top; i++) {
+        const struct guest_state *g = &p->guests[i];
+        if (!g->used || !g->in.running || g->is_visitor != visitors)
+            continue;
+        its[i] = env_of(p, s, g);
+        its[i]->n++;
+        n++;
+    }
+    return n;
 }
 
 static void list_guests(struct policy *p, struct division *v)
 {
-    struct share_env *its[POLICY_GUESTS];
+    struct share_env *its[POLICY_GUESTS] = {NULL};
     struct shares *s = &v->s;
     unsigned top = p->top;
 
     s->n = s->n_envs = 0;
-    for (unsigned i = 0; i < top; i++) {
-        const struct guest_state *g = &p->guests[i];
-        its[i] = g->used && g->in.running ? env_of(p, s, &g->in.env) : NULL;
-        if (its[i])
-            its[i]->n++;
-    }
+    s->foreign_part = p->cfg.foreign_part;
+    s->visitors = list_envs(p, s, true, its);
+    s->visiting = s->n_envs;
+    (void)list_envs(p, s, false, its);
     for (unsigned k = 0; k < s->n_envs; k++)
         s->env[k].first = s->n += s->env[k].n;
     s->managed = s->n;
@@ -98,7 +110,7 @@ static void list_guests(struct policy *p, struct division *v)
         v->of[at] = g;
         s->want[at] = fmin(g->demand_pct, 100.0 * g->in.vcpus);
         s->weight[at] =
-            fmin(fmax(1, g->in.own_weight), its[i]->is.foreign ? SHARES_USUAL_WEIGHT : WEIGHT_MOST);
+            fmin(fmax(1, g->in.own_weight), its[i]->visits ? SHARES_USUAL_WEIGHT : WEIGHT_MOST);
         s->vcpus[at] = shares_busy_vcpus(fmax(g->runnable_pct, s->want[at]));
     }
 }
@@ -184,7 +196,8 @@ static void set_weight(struct policy *p, vi_time now, struct guest_state *g, uin
         ask_for_weight(p, g, w);
 }
 
-/* All weights of an environment keep their ratios, so none may reach Xen's limits alone. Returns
+/* All weights of an environment keep their ratios, so none may reach Xen's limits alone. That
+ * doesn't hold for visitors, or one guest of weight 1 would keep the others' weights up. Returns
  * the highest. */
 static double bound_factor(const struct shares *s, struct share_env *e)
 {
@@ -193,8 +206,26 @@ static double bound_factor(const struct shares *s, struct share_env *e)
         most = fmax(most, s->weight[i]);
         least = fmin(least, s->weight[i]);
     }
-    e->factor = fmin(fmax(e->factor, 1 / least), WEIGHT_MOST / most);
+    e->factor = fmin(fmax(e->factor, e->visits ? 0 : 1 / least), WEIGHT_MOST / most);
     return most * e->factor;
+}
+
+/* Xen's least weight is 1. If the visitors get too much even with that, all managed guests' weights
+ * rise together, but only as far as the unmanaged ones still get what they want. Returns the
+ * factor. */
+static double make_room_below(const struct shares *s, double capacity_pct)
+{
+    double least_claim_pct = 0, most = INFINITY;
+
+    for (unsigned i = 0; i < s->visitors; i++)
+        least_claim_pct += s->contended_rate * s->vcpus[i];
+    for (unsigned i = s->managed; i < s->n; i++) {
+        double claim_pct = s->contended_rate * s->weight[i] * s->vcpus[i];
+        most = fmin(most, claim_pct / fmax(s->want[i], LEAST_PCT));
+    }
+
+    double needed = least_claim_pct / (SERVED_VISITORS * fmax(capacity_pct, LEAST_PCT));
+    return fmax(1, fmin(ceil(needed), floor(most)));
 }
 
 static void weigh_guests(struct policy *p, vi_time now, struct division *v)
@@ -207,8 +238,12 @@ static void weigh_guests(struct policy *p, vi_time now, struct division *v)
         while (i >= e->first + e->n)
             e++;
 
-        p->undoing = policy_undoes(p) && g->in.weight != g->in.own_weight;
-        uint32_t w = p->undoing ? g->in.own_weight : (uint32_t)lround(v->s.weight[i] * e->factor);
+        bool restores = policy_undoes(p) && !e->visits && g->in.weight != g->in.own_weight;
+        double divided = fmax(1, v->s.weight[i] * e->factor);
+        uint32_t w = restores ? g->in.own_weight : (uint32_t)lround(divided);
+
+        /* Visitors give way in mode `observe`, too, as they keep their limits there. */
+        p->undoing = restores || (policy_undoes(p) && e->visits);
         if (g->in.frozen || !is_worth_it(g->in.weight, w, g->in.own_weight))
             continue;
         set_weight(p, now, g, w, e->is.shares);
@@ -240,6 +275,15 @@ static void weigh_dom0(struct policy *p, const struct policy_snapshot *s, double
         ask_for_weight(p, NULL, (uint32_t)lround(w));
 }
 
+/* A visitor's idle vCPUs may wake at any time, and each would have its whole weight. Where more was
+ * promised to its domain, counting them would withhold a part of that. */
+static void expect_visitors_to_wake(struct division *v)
+{
+    for (const struct share_env *e = v->s.env; e < v->s.env + v->s.visiting; e++)
+        for (unsigned i = e->first; e->is.home_part <= 0 && i < e->first + e->n; i++)
+            v->s.vcpus[i] = fmax(v->s.vcpus[i], v->of[i]->in.vcpus);
+}
+
 /* Weights go by recent peaks, so that a load that comes and goes doesn't change them each time. */
 static void weigh(struct policy *p, vi_time now, struct division *v,
                   const struct policy_snapshot *from)
@@ -251,11 +295,16 @@ static void weigh(struct policy *p, vi_time now, struct division *v,
         s->want[i] = fmax(s->want[i], recent_peak(v->of[i]));
         s->vcpus[i] = fmax(s->vcpus[i], shares_busy_vcpus(s->want[i]));
     }
+    expect_visitors_to_wake(v);
     shares_divide(s, policy_capacity(p));
-    for (unsigned k = 0; k < s->n_envs; k++)
-        heaviest = fmax(heaviest, bound_factor(s, &s->env[k]));
 
-    weigh_dom0(p, from, s->rate, heaviest);
+    double raise = p->cfg.automatic && s->visitors ? make_room_below(s, policy_capacity(p)) : 1;
+    for (unsigned k = 0; k < s->n_envs; k++) {
+        s->env[k].factor *= raise;
+        heaviest = fmax(heaviest, bound_factor(s, &s->env[k]));
+    }
+
+    weigh_dom0(p, from, raise > 1 ? s->contended_rate / raise : s->rate, heaviest);
     weigh_guests(p, now, v);
 }
 
@@ -266,10 +315,14 @@ void policy_plan_cpu(struct policy *p, vi_time now, const struct policy_snapshot
     list_guests(p, &v);
     shares_divide(&v.s, capacity_obtainable(p) - p->unmanaged_pct);
     p->load.demand_pct = p->level_pct = p->unmanaged_pct;
+    p->load.yielding_pct = 0;
     for (unsigned i = 0; i < v.s.managed; i++) {
         struct guest_state *g = v.of[i];
         g->short_cpu = g->measured && v.s.got[i] < g->demand_pct * SERVED_ENOUGH;
+        g->lacking = 1 - served_part(v.s.got[i], g->demand_pct);
+        g->promised_pct = g->is_visitor ? v.s.promised[i] : 0;
         p->load.demand_pct += g->demand_pct;
+        p->load.yielding_pct += visitors_yielding_pct(g);
         p->level_pct += policy_level(g->demand_pct, p->cfg.range_high);
     }
 

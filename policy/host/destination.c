@@ -230,9 +230,9 @@ static unsigned first_to_ask(const struct policy *p, const struct guest_state *g
 }
 
 /* If no host keeps the guest in its range, one will do where it gets more than here. */
-static bool may_crowd(const struct policy *p)
+static bool may_crowd(const struct policy *p, const struct guest_state *g)
 {
-    return p->choosing.for_cpu && !p->choosing.needs.crowds && compare_may_crowd(p);
+    return p->choosing.for_cpu && !p->choosing.needs.crowds && compare_may_crowd(p, g);
 }
 
 static unsigned find_hosts(struct policy *p, vi_time now, struct guest_state *g,
@@ -291,7 +291,7 @@ static void ask_hosts(struct policy *p, vi_time now, struct guest_state *g,
     n = find_hosts(p, now, g, only, fit);
     if (n == 0 && policy_seek_waits(p, now))
         return;
-    if (n == 0 && may_crowd(p)) {
+    if (n == 0 && may_crowd(p, g)) {
         c->needs.crowds = true;
         n = fitting(p, now, g, only, fit);
     }
@@ -357,7 +357,7 @@ static bool ask_again_to_crowd(struct policy *p, vi_time now, struct guest_state
     unsigned fit[POLICY_PEERS], n;
 
     bool was_refused_before = g->asked_in_vain && now < g->back_off_until + POLICY_BACK_OFF;
-    if (!may_crowd(p) || !(p->choosing.asks_all || was_refused_before))
+    if (!may_crowd(p, g) || !(p->choosing.asks_all || was_refused_before))
         return false;
     p->choosing.needs.crowds = true;
     n = find_hosts(p, now, g, policy_only_to(g), fit);

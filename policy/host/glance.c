@@ -4,6 +4,7 @@
  * Weights and memory only change in full evaluations. */
 #include "policy/host/internal.h"
 #include "policy/host/job/capacity.h"
+#include "policy/host/visitors.h"
 
 #define SHORT 0.02 /* a smaller part of the host's CPU counts as a measuring error */
 /* If more than this part is missing, several guests may leave at the same time, and the next one
@@ -67,9 +68,11 @@ static void demand_since(struct policy *p, vi_time now, const struct policy_gues
 void policy_sum_demand(struct policy *p)
 {
     p->load.demand_pct = p->level_pct = p->unmanaged_pct;
+    p->load.yielding_pct = 0;
     for (unsigned i = 0; i < p->top; i++)
         if (p->guests[i].used && (p->guests[i].in.running || p->guests[i].awaited)) {
             p->load.demand_pct += p->guests[i].demand_pct;
+            p->load.yielding_pct += visitors_yielding_pct(&p->guests[i]);
             p->level_pct += policy_level(p->guests[i].demand_pct, p->cfg.range_high);
         }
 }

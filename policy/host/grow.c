@@ -81,8 +81,8 @@ static uint64_t unmet(const struct claimants *all, enum claim claim)
 /* ---- dividing ---- */
 
 /* Environments count by their shares, however many guests want something, and however much. */
-static void divide(const struct policy *p, const struct claimants *all, double kb,
-                   const double *want, double *out)
+static void divide_by_shares(const struct policy *p, const struct claimants *all, double kb,
+                             const double *want, double *out)
 {
     unsigned env[POLICY_GUESTS] = {0}, guests[POLICY_ENVS + 1] = {0};
     double shares[POLICY_GUESTS] = {0};
@@ -96,6 +96,23 @@ static void divide(const struct policy *p, const struct claimants *all, double k
         if (want[i] > 0)
             shares[i] = (env[i] < p->n_envs ? p->envs[env[i]].shares : 1.0) / guests[env[i]];
     policy_divide(kb, all->n, want, shares, out);
+}
+
+/* Visitors divide what this domain's own guests leave. */
+static void divide(const struct policy *p, const struct claimants *all, double kb,
+                   const double *want, double *out)
+{
+    double own[POLICY_GUESTS] = {0}, visitors[POLICY_GUESTS] = {0}, visitors_get[POLICY_GUESTS];
+
+    for (unsigned i = 0; i < all->n; i++)
+        (all->at[i].g->is_visitor ? visitors : own)[i] = want[i];
+    divide_by_shares(p, all, kb, own, out);
+
+    for (unsigned i = 0; i < all->n; i++)
+        kb -= out[i];
+    divide_by_shares(p, all, kb, visitors, visitors_get);
+    for (unsigned i = 0; i < all->n; i++)
+        out[i] += visitors_get[i];
 }
 
 /* Divides `left` among the guests of at least this priority. What they have borrowed already counts

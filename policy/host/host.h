@@ -51,7 +51,7 @@ struct policy_config {
     unsigned needed, of;
     uint64_t floor_kb, reserve_kb;
     double dom0_pct;     /* the least that is left out for dom0, which is measured */
-    double foreign_part; /* of their shares, that other domains' environments get */
+    double foreign_part; /* the most of a full host that other domains' guests get together */
     double smt_yield;    /* the part of a CPU that each further thread of a core adds */
     /* a guest that has just started doesn't migrate for this long, because booting isn't its usual
      * load */
@@ -126,6 +126,7 @@ struct policy_guest {
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
     double pause_s;    /* its expected downtime, if that grows with its memory; else 0 */
     vi_time max_pause; /* its environment's, instead of the host's; 0: that has none */
+    bool hosts_own;    /* this domain's operators have started it, so it is no visitor */
     bool by_order;     /* only an order or a drain migrates it, for the reason in why_not */
     char why_not[96];
 };
@@ -135,7 +136,9 @@ struct policy_env {
     uint32_t shares;
     /* on a host that is short, guests with the lower priority give way: policy/host/README.md */
     uint32_t priority;
-    bool foreign; /* another domain has chosen its guests' weights, so none counts above 256 */
+    bool foreign;      /* it is another domain's, so its guests are visitors (visitors.h) */
+    struct vi_id home; /* that domain */
+    double home_part;  /* the part of a full host that is promised to all visitors from there */
 };
 
 /* A guest that the policy must not change. */
@@ -223,6 +226,7 @@ struct policy_load {
     /* CPU that isn't wanted yet, but may soon be: of idle vCPUs, and of guests that are arriving.
      */
     double dormant_pct;
+    double yielding_pct; /* the part of the demand that gives way to this domain's own guests */
 };
 
 struct policy_peer {
@@ -438,6 +442,13 @@ bool policy_in_need(const struct policy *p, vi_time now, const struct vi_id *gue
 /* Has it started within `settle-time`? Does it compute, as a rank of a job does? */
 bool policy_settles(const struct policy *p, vi_time now, const struct vi_id *guest);
 bool policy_is_busy(const struct policy *p, const struct vi_id *guest);
+/* What a guest of another domain gives up for this domain's own. Zeros for any other guest. */
+struct policy_visit {
+    bool is;
+    double yielding_pct; /* of its demand */
+    double lacking;      /* the part of its demand that it doesn't get now, 0 … 1 */
+};
+struct policy_visit policy_visit(const struct policy *p, const struct vi_id *guest);
 /* Returns how much of a guest's disks its migration copies; 0 if it isn't known here. */
 uint64_t policy_disk_kb(const struct policy *p, const struct vi_id *guest);
 /* Bytes per second that a guest sends and receives, and how many of them are known to be exchanged

@@ -176,6 +176,9 @@ struct guest_state {
     bool measured;
     vi_time report_at; /* when the report's sequence last changed; VI_NEVER: never */
     double used_pct, demand_pct, entitlement;
+    bool is_visitor;           /* see visitors.h */
+    double promised_pct;       /* what a visitor keeps on a full host */
+    double lacking;            /* the part of its demand that it isn't given */
     double runnable_pct;       /* its demand without regard to its cap */
     double recent_pct[RECENT]; /* CPU demand of recent evaluations, the latest first */
     unsigned n_recent;
@@ -321,11 +324,12 @@ struct policy {
     uint32_t cpu_short;
     /* When a migrating guest vanished from the list, as Xen began to free its memory; or 0. */
     vi_time dying_since;
-    double leaving_pct;       /* part of the demand that is about to leave */
-    double level_pct;         /* what all guests must be allocated so that each is in its range */
-    double unmanaged_pct;     /* part of that and of the demand: see struct policy_snapshot */
-    double used_pct;          /* what all guests got */
-    double most_unserved_pct; /* capacity_most_unserved() */
+    double leaving_pct;        /* part of the demand that is about to leave */
+    double leaving_yields_pct; /* what of that is visitors_yielding_pct() */
+    double level_pct;          /* what all guests must be allocated so that each is in its range */
+    double unmanaged_pct;      /* part of that and of the demand: see struct policy_snapshot */
+    double used_pct;           /* what all guests got */
+    double most_unserved_pct;  /* capacity_most_unserved() */
     struct dom0_use dom0;
     struct said_yes said_yes[SAID_YES];
     unsigned next_yes;
@@ -400,6 +404,9 @@ void policy_number(struct policy_decision *d, const char *name, double value);
 void policy_say(struct policy *p, const struct policy_decision *d);
 bool policy_k_of_n(const struct policy *p, uint32_t bits);
 double policy_capacity(const struct policy *p);
+/* NULL: the snapshot doesn't have its environment. */
+const struct policy_env *policy_env_of(const struct policy *p, const struct guest_state *g);
+/* Its environment's priority, but any own guest ranks above all visitors. */
 uint32_t policy_priority_of(const struct policy *p, const struct guest_state *g);
 /* Is what is decided now also done? */
 bool policy_acts(const struct policy *p);

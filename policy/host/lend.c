@@ -1,5 +1,6 @@
 /* Reclaims guests' idle memory when it is needed, and returns what they have lent when it is free
  * again. No guest is taken below its guarantee. */
+#include "peer/base/array.h"
 #include "policy/host/internal.h"
 
 /* The free memory may differ from the cushion by one in so many parts before balloons move. */
@@ -249,19 +250,25 @@ static void take(struct policy *p, vi_time now, struct guest_state *g, uint64_t 
     }
 }
 
-/* Guests give up what they have borrowed before any lends its own, and the largest offer is taken
- * first. Returns whose turn it is, and how much it has left; *kb is 0 if nobody has any. */
+/* Whose memory is taken first. */
+static const struct turn {
+    bool of_visitors, lends;
+} turns[] = {{true, false}, {false, false}, {true, true}, {false, true}};
+
+/* Guests give up what they have borrowed before any lends its own. Visitors give first, and then
+ * the largest offer is taken. Returns whose turn it is, and how much it has left; *kb is 0 if
+ * nobody has any. */
 static unsigned next_to_give(const struct policy *p, const uint64_t *offer, const uint64_t *gives,
                              uint64_t *kb)
 {
     unsigned best = 0;
     *kb = 0;
-    for (int own = 0; own < 2 && !*kb; own++)
+    for (const struct turn *t = turns; t < turns + ARRAY_SIZE(turns) && !*kb; t++)
         for (unsigned i = 0; i < p->top; i++) {
             const struct guest_state *g = &p->guests[i];
             uint64_t most =
-                own ? offer[i] : vi_lesser(offer[i], beyond(g->in.target_kb, own_kb(g)));
-            if (most > gives[i] + *kb) {
+                t->lends ? offer[i] : vi_lesser(offer[i], beyond(g->in.target_kb, own_kb(g)));
+            if (g->is_visitor == t->of_visitors && most > gives[i] + *kb) {
                 *kb = most - gives[i];
                 best = i;
             }

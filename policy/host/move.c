@@ -7,6 +7,7 @@
 #include "policy/host/job/gather.h"
 #include "policy/host/job/speed.h"
 #include "policy/host/payoff.h"
+#include "policy/host/visitors.h"
 
 #define SOON (8 * VI_SEC) /* after a refusal that is no failure */
 /* A host that shuts down has only minutes. */
@@ -109,6 +110,8 @@ int policy_needs(const struct policy *p, const struct vi_id *guest, struct polic
 
 static bool is_hungrier(const struct guest_state *g, const struct guest_state *than)
 {
+    if (g->is_visitor != than->is_visitor && g->short_ahead == than->short_ahead)
+        return than->is_visitor;
     return g->short_ahead == than->short_ahead ? g->short_kb > than->short_kb : than->short_ahead;
 }
 
@@ -125,11 +128,11 @@ struct guest_state *policy_hungriest(struct policy *p)
 
 /* Returns how much a guest's leaving should relieve: everything that is unserved. If no single
  * guest is that large, it is what the largest relieves, to make few migrations rather than many. */
-static double enough(struct policy *p, vi_time now)
+static double enough(struct policy *p, vi_time now, bool visitors)
 {
     double most = 0;
     for (unsigned i = 0; i < p->top; i++)
-        if (p->guests[i].used && p->guests[i].in.running &&
+        if (p->guests[i].used && p->guests[i].in.running && p->guests[i].is_visitor == visitors &&
             !policy_rather_stays(p, now, &p->guests[i]))
             most = fmax(most, payoff_relief(p, &p->guests[i]));
     return most * 0.95;
@@ -179,17 +182,20 @@ static unsigned with_hope(struct policy_candidate *may, unsigned n, vi_time now)
     return kept;
 }
 
-/* Returns the guest that solves the shortage at the least cost, and for which a migration pays. If
- * the shortage lasts, a part of the solution will do: large guests may fit nowhere. */
-static struct guest_state *cheapest(struct policy *p, vi_time now, struct guest_state *hungry)
+/* Returns the visitor, or else the own guest, that solves the shortage at the least cost, and for
+ * which a migration pays. If the shortage lasts, a part of the solution will do: large guests may
+ * fit nowhere. */
+static struct guest_state *cheapest_of(struct policy *p, vi_time now, struct guest_state *hungry,
+                                       bool visitors)
 {
     struct policy_candidate may[POLICY_GUESTS];
     unsigned n = 0;
-    double relieves = hungry ? 0 : enough(p, now);
+    double relieves = hungry ? 0 : enough(p, now, visitors);
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
         const char *why;
-        double c, part = g->used && g->in.running ? solves(p, g, hungry, relieves) : 0;
+        bool is_asked = g->used && g->in.running && g->is_visitor == visitors;
+        double c, part = is_asked ? solves(p, g, hungry, relieves) : 0;
         if (part < (policy_shortage_lasts(p) ? LEAST_PART : 1))
             continue;
         why = policy_rather_stays(p, now, g);
@@ -206,6 +212,35 @@ static struct guest_state *cheapest(struct policy *p, vi_time now, struct guest_
         may[n++] = (struct policy_candidate){g, c / part};
     }
     return policy_pick(p, may, with_hope(may, n, now));
+}
+
+static bool only_visitors_lack_cpu(const struct policy *p)
+{
+    bool any = false;
+
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
+        if (!g->used || !g->in.running || !g->short_cpu)
+            continue;
+        if (!g->is_visitor)
+            return false;
+        any = true;
+    }
+    return any;
+}
+
+/* An own guest never leaves for a visitor's sake. Visitors free memory first. They take next to no
+ * CPU from own guests, so those that lack some have the first choice of other hosts. */
+static struct guest_state *cheapest(struct policy *p, vi_time now, struct guest_state *hungry)
+{
+    bool is_for_visitors = hungry ? hungry->is_visitor : only_visitors_lack_cpu(p);
+    bool visitors_first = hungry || is_for_visitors;
+    struct guest_state *first = cheapest_of(p, now, hungry, visitors_first);
+
+    if ((first && !in_vain(first, now)) || is_for_visitors)
+        return first;
+
+    struct guest_state *second = cheapest_of(p, now, hungry, !visitors_first);
+    return second && (!first || !in_vain(second, now)) ? second : first;
 }
 
 /* Chooses a guest before there is a shortage. Of those for which a migration pays, it takes the one
@@ -275,11 +310,13 @@ void policy_consider_move(struct policy *p, vi_time now)
         policy_decide_move(p, now); /* decide with the answers that came */
         return;
     }
-    p->leaving_pct = 0;
+    p->leaving_pct = p->leaving_yields_pct = 0;
     for (unsigned i = 0; i < p->top; i++)
         if (p->guests[i].used && p->guests[i].in.running) {
             leaving += p->guests[i].in.frozen;
             p->leaving_pct += p->guests[i].in.frozen ? p->guests[i].demand_pct : 0;
+            p->leaving_yields_pct +=
+                p->guests[i].in.frozen ? visitors_yielding_pct(&p->guests[i]) : 0;
         }
     if (p->emptying && !hungry && !cpu_short) {
         policy_consider_pack(p, now);

@@ -24,6 +24,8 @@
 #include "policy/host/job/compare.h"
 #include "policy/host/job/copy.h"
 #include "policy/host/job/job.h"
+#include "policy/host/job/served.h"
+#include "policy/host/visitors.h"
 
 #define PAUSE_S 1.0
 /* The part of its CPU that a guest loses whose time stamp counter is emulated. xen-tscmode(7) says
@@ -128,7 +130,7 @@ double payoff_memory_relief(const struct guest_state *g, const struct guest_stat
 static double momentary_gain(const struct policy *p, const struct guest_state *g,
                              const struct guest_state *hungry)
 {
-    double wanted = p->load.demand_pct - p->leaving_pct;
+    double wanted = visitors_rivalry_pct(p, g);
     double before = unserved(wanted, capacity_obtainable(p));
     double after = unserved(wanted - g->demand_pct, capacity_obtainable(p));
     double pct = memory_loss(p, hungry ? hungry : g);
@@ -151,6 +153,8 @@ static double lasting_relief(const struct policy *p, const struct guest_state *g
            left = spread * spread - g->lasting_var;
     if (!p->load.lasting_known || g->history.demand.seen < p->cfg.forecast_after)
         return 0;
+    if (visitors_yield_to(g, &p->load) > g->demand_pct * (1 - SERVED_ENOUGH))
+        return 0; /* the forecast includes visitors, and it is for them to leave */
     left = sqrt(fmax(left, 0));
 
     double relief = policy_unserved(mean, spread, capacity_obtainable(p)) -
@@ -261,7 +265,7 @@ double payoff_precaution_cost(const struct policy *p, const struct guest_state *
 
 double payoff_relief(const struct policy *p, const struct guest_state *g)
 {
-    double wanted = p->load.demand_pct - p->leaving_pct;
+    double wanted = visitors_rivalry_pct(p, g);
     return unserved(wanted, capacity_obtainable(p)) -
            unserved(wanted - g->demand_pct, capacity_obtainable(p));
 }

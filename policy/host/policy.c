@@ -15,6 +15,7 @@
 #include "policy/host/job/job.h"
 #include "policy/host/job/served.h"
 #include "policy/host/job/speed.h"
+#include "policy/host/visitors.h"
 
 /* an unchanged refusal or shortage is reported again after this time */
 #define SAY_AGAIN VI_MIN
@@ -24,6 +25,8 @@
 /* The asker waits for other answers, and its offer may wait for new figures. */
 #define CROWDS_FOR  (15 * VI_SEC)
 #define AWAITED_FOR VI_MIN /* by then a guest that came is in the snapshots, or has left again */
+/* Priorities end at 100. */
+#define ABOVE_VISITORS 101
 
 void policy_config_init(struct policy_config *c)
 {
@@ -226,12 +229,19 @@ bool policy_undoes(const struct policy *p)
     return !p->cfg.automatic && !p->load.paused;
 }
 
-uint32_t policy_priority_of(const struct policy *p, const struct guest_state *g)
+const struct policy_env *policy_env_of(const struct policy *p, const struct guest_state *g)
 {
     for (unsigned i = 0; i < p->n_envs; i++)
         if (vi_id_equal(&p->envs[i].id, &g->in.env))
-            return p->envs[i].priority;
-    return 0;
+            return &p->envs[i];
+    return NULL;
+}
+
+uint32_t policy_priority_of(const struct policy *p, const struct guest_state *g)
+{
+    const struct policy_env *e = policy_env_of(p, g);
+
+    return (e ? e->priority : 0) + (g->is_visitor ? 0 : ABOVE_VISITORS);
 }
 
 /* ---- evaluating ---- */
@@ -245,6 +255,15 @@ static struct guest_state *place_for(struct policy *p, const struct vi_id *uuid)
     if (!g && p->top < POLICY_GUESTS)
         g = memset(&p->guests[p->top++], 0, sizeof *g);
     return g;
+}
+
+static void take_guest(struct policy *p, vi_time now, struct guest_state *g,
+                       const struct policy_guest *in)
+{
+    policy_measure(p, now, g, in);
+
+    const struct policy_env *e = policy_env_of(p, g);
+    g->is_visitor = e && e->foreign && !in->hosts_own;
 }
 
 static void take_snapshot(struct policy *p, vi_time now, const struct policy_event *ev)
@@ -262,7 +281,7 @@ static void take_snapshot(struct policy *p, vi_time now, const struct policy_eve
     for (unsigned i = 0; i < s->n_guests; i++) {
         struct guest_state *g = place_for(p, &s->guests[i].uuid);
         if (g)
-            policy_measure(p, now, g, &s->guests[i]);
+            take_guest(p, now, g, &s->guests[i]);
     }
     for (unsigned i = 0; i < p->top; i++)
         if (p->guests[i].used && !p->guests[i].seen &&
@@ -284,7 +303,7 @@ static void take_newcomers(struct policy *p, vi_time now, const struct policy_sn
             continue;
         g = place_for(p, &s->guests[i].uuid);
         if (g)
-            policy_measure(p, now, g, &s->guests[i]);
+            take_guest(p, now, g, &s->guests[i]);
     }
 }
 
@@ -366,6 +385,7 @@ static void reported(struct policy *p, vi_time now, const struct policy_snapshot
 static void take_demand_off(struct policy *p, const struct guest_state *g)
 {
     p->load.demand_pct -= fmin(p->load.demand_pct, g->demand_pct);
+    p->load.yielding_pct -= fmin(p->load.yielding_pct, visitors_yielding_pct(g));
     p->level_pct -= fmin(p->level_pct, policy_level(g->demand_pct, p->cfg.range_high));
 }
 
@@ -672,6 +692,15 @@ bool policy_is_busy(const struct policy *p, const struct vi_id *guest)
 {
     const struct guest_state *g = policy_guest_find(p, guest);
     return g && !g->awaited && job_is_busy(g);
+}
+
+struct policy_visit policy_visit(const struct policy *p, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+
+    if (!g || !g->is_visitor)
+        return (struct policy_visit){0};
+    return (struct policy_visit){true, visitors_yielding_pct(g), g->lacking};
 }
 
 uint64_t policy_disk_kb(const struct policy *p, const struct vi_id *guest)

@@ -2,7 +2,10 @@
  *
  * Xen gives each vCPU its domain's whole weight, so a guest's claim is its weight times its busy
  * vCPUs. Unmanaged guests get what their claims give them among all guests. The environments divide
- * the rest by their shares, and the guests of each one by their claims again. */
+ * the rest by their shares, and the guests of each one by their claims again.
+ *
+ * Visitors get only what all those leave, or what is promised to their domains if that is more.
+ * Their shares count only among the environments of one domain. */
 #ifndef POLICY_HOST_SHARES_H
 #define POLICY_HOST_SHARES_H
 
@@ -12,17 +15,23 @@
 
 struct share_env {
     struct policy_env is;
+    bool visits;       /* its guests are visitors */
     unsigned first, n; /* its guests */
     double factor;     /* result: by which its guests' own weights must be multiplied */
 };
 
 struct shares {
-    unsigned n, managed; /* guests: first those of the environments, then the unmanaged ones */
+    /* The guests are listed in this order: visitors, those of own environments, unmanaged ones.
+     * `managed` counts the first two kinds. */
+    unsigned visitors, managed, n;
     double want[POLICY_GUESTS], weight[POLICY_GUESTS], vcpus[POLICY_GUESTS];
+    double foreign_part;                             /* as in struct policy_config */
     double claim[POLICY_GUESTS], got[POLICY_GUESTS]; /* results */
-    /* result: what a busy vCPU gets for each unit of its weight; 0: CPU isn't short */
+    double promised[POLICY_GUESTS];                  /* result: what a visitor keeps in any case */
+    /* result: what an own guest's busy vCPU gets for each unit of weight; 0: none is short */
     double rate;
-    unsigned n_envs;
+    double contended_rate; /* result, if there are visitors: the same while they fill the host */
+    unsigned visiting, n_envs; /* the visitors' environments come first, too */
     struct share_env env[POLICY_GUESTS];
 };
 

@@ -18,6 +18,7 @@ enum { SPEED_SHIFT = 16, DORMANT_SHIFT = 24, BYTE_MOST = 255 };
 #define CPU_SPEED_LEAST 32.0 /* MHz, on a logarithmic scale */
 #define CPU_SPEED_STEPS 24   /* for a factor of two */
 #define DORMANT_PARTS   64   /* of the capacity */
+#define YIELDING_PARTS  127  /* of the demand; so many take one byte */
 #define SPREAD_PARTS    40
 #define MOST_MIB        ((uint64_t)1 << 30) /* one pebibyte */
 #define MOST_PCT        ((uint64_t)100 * 65536)
@@ -27,7 +28,7 @@ struct summary {
     struct policy_load l;
     unsigned flags, n_later;
     bool has_cpu, has_tsc, has_more;
-    uint64_t more, io, later[2];
+    uint64_t more, io, yielding, later[1];
 };
 
 /* clang-format off */
@@ -46,6 +47,7 @@ static const struct codec summary_codec = CODEC(summary, POLICY_SUMMARY, F_TUPLE
     F_OPTIONAL_IF(summary, has_tsc, F_ANY(summary, l.tsc)),
     F_OPTIONAL_IF(summary, has_more, F_ANY(summary, more)),
     F_OPTIONAL_IF(summary, l.io.known, F_ANY(summary, io)),
+    F_OPTIONAL(F_ANY(summary, yielding)),
     F_REST(summary, later, n_later, F_ANY(summary, later[0])))); /* of later releases */
 /* clang-format on */
 
@@ -108,7 +110,10 @@ int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
     s.more = (l->paused ? PAUSED : 0U) | (l->drained ? DRAINED : 0U) |
              (l->cores <= CORES_MASK ? l->cores << CORES_SHIFT : 0U) |
              pack_speed(l->speed) << SPEED_SHIFT | pack_dormant(l) << DORMANT_SHIFT;
-    s.has_more = l->io.known || s.more;
+    if (l->demand_pct > 0)
+        s.yielding = (uint64_t)lround(fmin(1, l->yielding_pct / l->demand_pct) * YIELDING_PARTS);
+    s.l.io.known |= s.yielding > 0; /* devices seem idle until the second evaluation */
+    s.has_more = s.l.io.known || s.more;
     s.has_cpu = s.has_tsc = s.has_more || l->cpu;
     if (l->lasting_known)
         s.l.entitled_pct = l->lasting_pct;
@@ -128,6 +133,7 @@ int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len
     l->speed = unpack_speed(s.more >> SPEED_SHIFT & BYTE_MOST);
     l->dormant_pct =
         (double)(s.more >> DORMANT_SHIFT & BYTE_MOST) * l->capacity_pct / DORMANT_PARTS;
+    l->yielding_pct = fmin(1, (double)s.yielding / YIELDING_PARTS) * l->demand_pct;
     l->observes = s.flags & OBSERVES;
     l->draining = s.flags & DRAINING;
     l->packs = s.flags & PACKS;

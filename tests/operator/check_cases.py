@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""check_cases.py [NAME…]: plays the cases of cases.py, crossings.py and upheavals.py, each in a new lab."""
+"""check_cases.py [NAME…]: plays the cases of the files *cases.py, crossings.py and upheavals.py, each in a new lab."""
 import multiprocessing
 import os
 import sys
@@ -11,6 +11,7 @@ os.environ.update(SEED="1", HOME_HOSTS="3", AWAY_HOSTS="2", HASTY="0", DELAY="2"
 import burst_cases  # noqa: E402, F401
 import cases  # noqa: E402, F401
 import copy_cases  # noqa: E402, F401
+import lender_cases  # noqa: E402, F401
 import name_cases  # noqa: E402, F401
 from crossings import CROSSINGS  # noqa: E402
 from scripts import CASES  # noqa: E402

@@ -325,8 +325,8 @@ static const struct key keys[] = {
         "The longest time that an environment's return waits for its busy guests, from when its "
         "home has capacity again. With 0 a return interrupts a job."),
     K_WHOLE("foreign-shares", foreign_shares, 50, 1, 100, "percent",
-            "How much of its CPU shares another domain's environment gets, if its guests have "
-            "started on this host. Those that have migrated here get all."),
+            "The most of this host's CPU that other domains' guests keep together while this "
+            "domain's own want it, whatever `violin federate --cpu-share` has promised them."),
     K_WHOLE("foreign-disk-size", foreign_disk_size, 0, 0, 1 << 30, "MiB",
             "How much space the disks of one other domain's guests may take on this host. 0 means "
             "half of the space for disks."),

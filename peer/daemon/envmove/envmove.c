@@ -382,8 +382,11 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
 static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, double leased_pct,
                     char *why, size_t cap)
 {
-    return host_can_take(arg, HOST_BY_HANDOVER | HOST_BY_PROVISION, kb, pct, leased_kb, leased_pct,
-                         why, cap);
+    const unsigned by = HOST_BY_HANDOVER | HOST_BY_PROVISION;
+
+    if (pct <= 0)
+        return host_has_memory(arg, by, kb, leased_kb, why, cap);
+    return host_can_take(arg, by, kb, pct, leased_kb, leased_pct, why, cap);
 }
 
 /* ---- opening ---- */

@@ -13,6 +13,7 @@
 #include "peer/daemon/envmove/quota.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/handover/old_copies.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/images/images.h"
@@ -125,6 +126,11 @@ void policy_mode(struct daemon *d)
 
 /* ---- the snapshot ---- */
 
+static bool is_foreign(const struct daemon *d, const struct env *e)
+{
+    return strcmp(e->def.home, d->me.cert.domain) != 0;
+}
+
 static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_guest *g,
                       const struct env *e)
 {
@@ -165,6 +171,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     if (p->has_standby && survive_find(d->survive, &g->uuid, &protection))
         p->swaps_with = protection.swaps_with;
     p->extra_kb = g->extra_kb;
+    p->hosts_own = is_foreign(d, e) && !visitor_env(d, &g->uuid);
     p->pause_s = host_standstill_of(d, g);
     p->max_pause = p->pause_s > 0 ? envs_standstill_limit(d, g) : 0;
     const struct host_pin *pin = host_pinned(d, &g->uuid, g->name);
@@ -191,6 +198,19 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     if (p->by_order)
         strcpy(p->why_not,
                "only a command or a drain migrates a head, until its outside bridge is declared");
+}
+
+static struct policy_env one_env(struct daemon *d, const struct env *e)
+{
+    const struct federation_domain *home = federation_find(d, e->def.home);
+    struct policy_env out = {.id = e->def.id,
+                             .shares = e->def.shares,
+                             .priority = e->priority,
+                             .foreign = is_foreign(d, e),
+                             .home_part = home ? home->trust.limits.cpu_share_pct / 100.0 : 0};
+
+    federation_domain_key(&out.home, e->def.home);
+    return out;
 }
 
 static void list_guests(struct daemon *d, struct policy_snapshot *s)
@@ -271,12 +291,8 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     policy_recall(d);
     list_guests(d, s);
     for (const struct env *e = envs_first(d); e && s->n_envs < POLICY_ENVS; e = envs_next(d, e))
-        if (e->local_guests) {
-            envs[s->n_envs].id = e->def.id;
-            envs[s->n_envs].foreign = strcmp(e->def.home, d->me.cert.domain) != 0;
-            envs[s->n_envs].priority = e->priority;
-            envs[s->n_envs++].shares = e->def.shares;
-        }
+        if (e->local_guests)
+            envs[s->n_envs++] = one_env(d, e);
     s->envs = envs;
     if (kind == POLICY_EV_REPORTED) {
         policy_step(d->policy, now, &ev);

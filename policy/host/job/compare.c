@@ -6,6 +6,7 @@
 #include "policy/host/job/capacity.h"
 #include "policy/host/job/job.h"
 #include "policy/host/job/served.h"
+#include "policy/host/visitors.h"
 
 /* A guest that crowds another host must get this many times as much there. Less may be noise. */
 #define WORTHWHILE 1.1
@@ -13,20 +14,18 @@
  * jobs end later in `make bench-jobs`. */
 #define UNEVEN 1.4
 
-static double staying_pct(const struct policy *p)
+static double served_here(const struct policy *p, const struct guest_state *g)
 {
-    return p->load.demand_pct - p->leaving_pct;
+    if (g->is_visitor)
+        return fmax(1 - g->lacking, SERVED_VISITORS);
+    return served_part(capacity_obtainable(p), visitors_rivalry_pct(p, g));
 }
 
-static double served_here(const struct policy *p)
+/* What the guest would compete with there. A host that is quiet for a moment would be no gain for
+ * long. */
+static double demand_of(const struct guest_state *g, const struct policy_load *l)
 {
-    return served_part(capacity_obtainable(p), staying_pct(p));
-}
-
-/* A host that is quiet for a moment would be no gain for long. */
-static double demand_of(const struct policy_load *l)
-{
-    return fmax(l->demand_pct, l->lasting_known ? l->lasting_pct : 0);
+    return fmax(l->demand_pct, l->lasting_known ? l->lasting_pct : 0) - visitors_yield_to(g, l);
 }
 
 static double capacity_with(const struct policy *p, const struct guest_state *g,
@@ -35,29 +34,42 @@ static double capacity_with(const struct policy *p, const struct guest_state *g,
     return fmax(0, there->capacity_pct - capacity_brought_along(p, g));
 }
 
+/* The part of its demand that it would get there, beside that demand. */
+static double served_beside(const struct policy *p, const struct guest_state *g,
+                            const struct policy_load *there, double others_pct)
+{
+    double capacity_pct = capacity_with(p, g, there), all_pct = others_pct + g->demand_pct;
+
+    if (!g->is_visitor)
+        return served_part(capacity_pct, all_pct);
+    return served_leftover(capacity_pct, all_pct, there->yielding_pct + g->demand_pct,
+                           visitors_promised_part(p, g));
+}
+
 double compare_there(const struct policy *p, const struct guest_state *g,
                      const struct policy_load *there)
 {
-    return served_part(capacity_with(p, g, there), demand_of(there) + g->demand_pct) *
+    return served_beside(p, g, there, demand_of(g, there)) *
            served_speed(there->speed, p->load.speed);
 }
 
-bool compare_may_crowd(const struct policy *p)
+bool compare_may_crowd(const struct policy *p, const struct guest_state *g)
 {
-    return WORTHWHILE * served_here(p) <= 1;
+    return WORTHWHILE * served_here(p, g) <= 1;
 }
 
 double compare_gain(const struct policy *p, const struct guest_state *g,
                     const struct policy_load *there)
 {
-    double here = capacity_obtainable(p), others = demand_of(there);
-    double lost_here = fmin(staying_pct(p), here) - fmin(staying_pct(p) - g->demand_pct, here);
+    double here = capacity_obtainable(p), others = demand_of(g, there);
+    double staying = visitors_rivalry_pct(p, g);
+    double lost_here = fmin(staying, here) - fmin(staying - g->demand_pct, here);
     double won_there = fmin(others + g->demand_pct, capacity_with(p, g, there)) -
                        fmin(others, there->capacity_pct);
 
-    double times = compare_there(p, g, there) / served_here(p);
+    double times = compare_there(p, g, there) / served_here(p, g);
     double together = won_there * served_speed(there->speed, p->load.speed) - lost_here;
-    double own = g->demand_pct * (compare_there(p, g, there) - served_here(p));
+    double own = g->demand_pct * (compare_there(p, g, there) - served_here(p, g));
     bool evens_out =
         times >= UNEVEN && job_is_busy(g) && together >= -(1 - SERVED_ENOUGH) * g->demand_pct;
 
@@ -78,12 +90,14 @@ static bool leaves_ranks_behind(const struct policy *p, const struct guest_state
 struct policy_outlook compare_outlook(const struct policy *p, const struct guest_state *g,
                                       const struct policy_load *there)
 {
-    double others = job_slowest_elsewhere(g);
-    double before = fmin(others, served_part(capacity_obtainable(p), p->load.demand_pct));
+    double others = job_slowest_elsewhere(g), here = capacity_obtainable(p);
+    double before = fmin(others, visitors_served_now(g, here, &p->load));
+    double beside_pct = there->demand_pct - visitors_yield_to(g, there);
+    double yields_pct = p->load.yielding_pct - p->leaving_yields_pct - visitors_yielding_pct(g);
+    struct policy_load behind = {.demand_pct = p->load.demand_pct - p->leaving_pct - g->demand_pct,
+                                 .yielding_pct = fmax(0, yields_pct)};
 
     if (leaves_ranks_behind(p, g))
-        others = fmin(others, served_part(capacity_obtainable(p), staying_pct(p) - g->demand_pct));
-    return (struct policy_outlook){
-        before,
-        fmin(others, served_part(capacity_with(p, g, there), there->demand_pct + g->demand_pct))};
+        others = fmin(others, visitors_served_now(g, here, &behind));
+    return (struct policy_outlook){before, fmin(others, served_beside(p, g, there, beside_pct))};
 }

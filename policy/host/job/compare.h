@@ -9,7 +9,7 @@
 double compare_there(const struct policy *p, const struct guest_state *g,
                      const struct policy_load *there);
 /* Is this host so short that a guest may go where it doesn't fit? */
-bool compare_may_crowd(const struct policy *p);
+bool compare_may_crowd(const struct policy *p, const struct guest_state *g);
 /* What all guests of both hosts gain together, in CPUs of this host; 0 if the guest itself would
  * gain too little. If both are full and very uneven, it is what a busy guest gains: the others
  * there then lose as much as those here gain, but they are better off. */

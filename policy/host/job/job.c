@@ -5,6 +5,7 @@
 
 #include "policy/host/job/capacity.h"
 #include "policy/host/job/served.h"
+#include "policy/host/visitors.h"
 
 #define BUSY    0.5
 #define WAITING 0.2 /* of its vCPUs; a guest that wants less isn't taken for a rank that waits */
@@ -34,8 +35,10 @@ struct elsewhere {
     unsigned as_slow; /* guests on hosts that serve no better than this one */
 };
 
-static struct elsewhere look_elsewhere(const struct policy *p, const struct vi_id *env, double here)
+static struct elsewhere look_elsewhere(const struct policy *p, const struct guest_state *g,
+                                       double here)
 {
+    const struct vi_id *env = &g->in.env;
     struct elsewhere e = {.slowest = INFINITY};
     struct policy_peer q;
 
@@ -44,7 +47,7 @@ static struct elsewhere look_elsewhere(const struct policy *p, const struct vi_i
             !p->cfg.peer(p->cfg.peers_arg, p->room_at, &at->host, &q))
             continue;
 
-        double part = served_part(q.load.capacity_pct, q.load.demand_pct);
+        double part = visitors_served_now(g, q.load.capacity_pct, &q.load);
         e.slowest = fmin(e.slowest, part);
         e.as_slow += SERVED_ENOUGH * part <= here;
     }
@@ -93,8 +96,8 @@ static void measure_env(struct policy *p, struct guest_state *first)
     if (!ranks)
         return;
 
-    double here = served_part(capacity_obtainable(p), p->load.demand_pct);
-    struct elsewhere e = look_elsewhere(p, &first->in.env, here);
+    double here = visitors_served_now(first, capacity_obtainable(p), &p->load);
+    struct elsewhere e = look_elsewhere(p, first, here);
     for (const struct guest_state *g = first; g < p->guests + p->top; g++)
         others_here += is_sibling(g, first) && !g->job.is_rank;
 
@@ -174,7 +177,7 @@ double job_parting_loss(const struct policy *p, const struct guest_state *g,
 
 static double held_back_pct(const struct policy *p, const struct guest_state *first)
 {
-    double slowest = fmin(1, look_elsewhere(p, &first->in.env, 0).slowest), sum = 0;
+    double slowest = fmin(1, look_elsewhere(p, first, 0).slowest), sum = 0;
 
     for (const struct guest_state *g = first; g < p->guests + p->top; g++) {
         double most_pct = policy_capped(100.0 * g->in.vcpus, g->in.cap);

@@ -12,6 +12,13 @@ double served_part(double capacity_pct, double demand_pct)
     return demand_pct > capacity_pct ? fmax(capacity_pct, 0) / demand_pct : 1;
 }
 
+double served_leftover(double capacity_pct, double demand_pct, double yielding_pct, double part)
+{
+    double left_pct = capacity_pct - (demand_pct - yielding_pct);
+
+    return served_part(fmax(left_pct, part * capacity_pct), yielding_pct);
+}
+
 double served_speed(uint32_t speed, uint32_t than)
 {
     double ratio = speed && than ? (double)speed / than : 1;

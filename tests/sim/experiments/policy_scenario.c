@@ -364,6 +364,8 @@ static void statement(struct words *w, struct pw_scenario *s)
         kw_wan(w, s);
     else if (words_take(w, "dom0"))
         kw_dom0(w, s);
+    else if (words_take(w, "cpu-share"))
+        s->visitors_part = words_share(w);
     else if (words_take(w, "place"))
         s->systems_place = true;
     else if (words_take(w, "impatient"))
@@ -378,7 +380,7 @@ static void statement(struct words *w, struct pw_scenario *s)
         s->length = words_time(w);
     else
         words_fail(w, "name, title, domain, environment, stage, use, rule, talk, at, link, wan, "
-                      "dom0, place, impatient, evaluate, range, paper or run");
+                      "dom0, cpu-share, place, impatient, evaluate, range, paper or run");
 }
 
 bool pw_parse(struct pw_scenario *s, const char *text, size_t len, struct words_error *err)

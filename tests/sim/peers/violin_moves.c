@@ -192,7 +192,7 @@ static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, doub
                     char *why, size_t cap)
 {
     struct vn_host *h = vn_of(arg);
-    struct policy_needs needs = {.kb = kb, .pct = pct};
+    struct policy_needs needs = {.kb = kb, .pct = pct, .crowds = pct <= 0};
     uint64_t promised_kb;
     double promised_pct;
 

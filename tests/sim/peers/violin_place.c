@@ -49,7 +49,7 @@ static unsigned domain_for(struct violin *v, const struct pw_env *e, const struc
             others[d] =
                 (struct place_domain){view[d].free_kb, view[d].capacity_pct, view[d].claimed_pct};
     while ((best = place_domain(g, e->guests, home, others, n)) < n &&
-           !place_is_worth_leaving(g, e->guests, home, site_of(v, best, &site)))
+           !place_is_worth_visiting(g, e->guests, home, site_of(v, best, &site)))
         others[best] = (struct place_domain){0};
     return best < n ? best : e->domain;
 }

@@ -155,6 +155,13 @@ static unsigned priority_of(const struct violin *v, const struct vi_id *env)
     return e == PW_NOWHERE ? 50 : v->pw->s->env[e].priority;
 }
 
+static struct vi_id home_of(const struct violin *v, const struct vi_id *env)
+{
+    unsigned e = vn_env_of(v, env);
+
+    return e == PW_NOWHERE ? (struct vi_id){0} : v->domain_id[v->pw->s->env[e].domain];
+}
+
 static bool is_foreign(const struct vn_host *h, const struct vi_id *env)
 {
     unsigned e = vn_env_of(h->v, env);
@@ -218,6 +225,8 @@ static void evaluate(struct vn_host *h)
             envs[i] = (struct policy_env){.id = guests[k].env,
                                           .shares = 100,
                                           .foreign = is_foreign(h, &guests[k].env),
+                                          .home = home_of(h->v, &guests[k].env),
+                                          .home_part = h->v->pw->s->visitors_part,
                                           .priority = priority_of(h->v, &guests[k].env)};
             s->n_envs++;
         }

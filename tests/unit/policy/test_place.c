@@ -12,13 +12,13 @@ static struct place_site site(unsigned hosts, unsigned busy, uint32_t speed)
     struct place_site s = {.n = hosts};
 
     for (unsigned i = 0; i < hosts; i++)
-        s.host[i] = (struct place_host){64 * GIB, 32 * GIB, 790, i < busy ? 800 : 2, speed, 0};
+        s.host[i] = (struct place_host){64 * GIB, 32 * GIB, 790, i < busy ? 800 : 2, speed, 0, 0};
     return s;
 }
 
 static bool leaves(unsigned guests, struct place_site home, struct place_site away)
 {
-    return place_is_worth_leaving(&node, guests, place_at_home(&node, guests, &home), &away);
+    return place_is_worth_visiting(&node, guests, place_at_home(&node, guests, &home), &away);
 }
 
 static void idle_cpus_count_before_free_memory(void **unused)
@@ -52,6 +52,28 @@ static void nodes_leave_only_a_home_that_lacks_cpus(void **unused)
     assert_true(leaves(9, site(1, 0, 2000), site(2, 2, 2000)));  /* the home lacks the memory */
 }
 
+/* Among equals they would get 7/10 there, and half at home. */
+static void nodes_count_only_on_what_the_lender_leaves(void **unused)
+{
+    struct place_site home = site(1, 1, 0), away = site(1, 0, 0);
+    (void)unused;
+
+    away.host[0].claimed_pct = 350;
+    assert_false(leaves(1, home, away));
+
+    away.host[0].yielding_pct = 350;
+    assert_true(leaves(1, home, away));
+}
+
+static void nodes_do_not_leave_for_their_homes_visitors(void **unused)
+{
+    struct place_site home = site(1, 1, 0);
+    (void)unused;
+
+    home.host[0].yielding_pct = 776;
+    assert_false(leaves(1, home, site(1, 0, 0)));
+}
+
 static void the_roomiest_domain_is_looked_at(void **unused)
 {
     const struct place_domain others[] = {
@@ -78,6 +100,8 @@ int main(void)
         cmocka_unit_test(idle_cpus_count_before_free_memory),
         cmocka_unit_test(a_slow_host_comes_last_but_before_a_full_one),
         cmocka_unit_test(nodes_leave_only_a_home_that_lacks_cpus),
+        cmocka_unit_test(nodes_count_only_on_what_the_lender_leaves),
+        cmocka_unit_test(nodes_do_not_leave_for_their_homes_visitors),
         cmocka_unit_test(the_roomiest_domain_is_looked_at),
         cmocka_unit_test(neighbours_share_a_host),
     };

@@ -279,7 +279,8 @@ static void the_reference_finds_memory(void **state)
 
 /* ---- the peers themselves ---- */
 
-/* Two seeds: within three points of the reference, and in its order. */
+/* Two seeds: within three points of the reference, and in its order. As in the paper, the reference
+ * lets a visitor share its host equally, so the domains promise each other that. */
 static void peers_come_near_the_reference(const char *path)
 {
     struct pw_scenario s;
@@ -287,6 +288,7 @@ static void peers_come_near_the_reference(const char *path)
     char should[500], is[500];
 
     read_file(&s, path);
+    s.visitors_part = 0.5;
     before = play(&s, PW_STATIC);
     reference = play(&s, PW_REFERENCE);
     pr_order(reference->w, should, sizeof should);

@@ -93,6 +93,51 @@ static void a_job_is_made_where_the_cpus_are(void **unused)
     assert_false(is_at_home());
 }
 
+/* The job is made in `away`, whose own job then wants all CPUs there. */
+#define DISPLACED(run)                                                                             \
+    "run " run "\nplace\nlink 10Gb/s\n"                                                            \
+    "environment job in home guests 2 vcpus 8 spins start 60s anywhere\nstage job\n"               \
+    "environment own in away guests 2 vcpus 8 spins start 200s\nstage own for 9000s\n" ANCHORED(   \
+        "2", "9000s")
+
+static void the_lenders_job_is_not_slowed(void **unused)
+{
+    (void)unused;
+    play(SITES("") DISPLACED("700s"));
+    assert_false(is_at_home());
+    assert_in_range(100 * run->w->env[1].rate, 91, 100);
+}
+
+static void a_displaced_job_waits_before_it_crowds_its_home(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SITES("") DISPLACED("700s")), 0);
+    assert_false(is_at_home());
+}
+
+static void a_displaced_job_returns_to_a_full_home(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SITES("") DISPLACED("1500s")), 2);
+    assert_true(is_at_home());
+    assert_int_equal(run->w->env[1].moves, 0);
+}
+
+/* It has just come by a move, and the third domain is idle only since then. */
+static void a_displaced_job_goes_on_without_a_cooldown(void **unused)
+{
+    (void)unused;
+    unsigned moves =
+        play(SITES("") "domain third hosts 2 cpus 8 memory 64GB\nrun 500s\n" VISITOR "stage job\n"
+                       "environment own in away guests 2 vcpus 8 spins start 200s\n"
+                       "stage own for 9000s\n"
+                       "environment early in third guests 2 vcpus 8 spins\n"
+                       "stage early for 180s\n" ANCHORED("2", "9000s"));
+    assert_int_equal(moves, 4);
+    assert_int_equal(run->w->host[run->w->guest[0].host].domain, 2);
+    assert_int_equal(run->w->env[1].moves, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -102,6 +147,10 @@ int main(void)
         cmocka_unit_test_teardown(a_job_does_not_leave_for_slower_hosts, tear_down),
         cmocka_unit_test_teardown(a_job_does_not_leave_over_a_link_that_it_outwrites, tear_down),
         cmocka_unit_test_teardown(a_job_is_made_where_the_cpus_are, tear_down),
+        cmocka_unit_test_teardown(the_lenders_job_is_not_slowed, tear_down),
+        cmocka_unit_test_teardown(a_displaced_job_waits_before_it_crowds_its_home, tear_down),
+        cmocka_unit_test_teardown(a_displaced_job_returns_to_a_full_home, tear_down),
+        cmocka_unit_test_teardown(a_displaced_job_goes_on_without_a_cooldown, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,7 +127,7 @@ bool provision_is_worth_leaving(const struct provision_job *j)
 
     take_hosts(j, &site);
     return j->away.site.kind == SITE_JOINED ||
-           place_is_worth_leaving(&g, provision_count_nodes(j), j->away.home, &site);
+           place_is_worth_visiting(&g, provision_count_nodes(j), j->away.home, &site);
 }
 
 /* ---- the choice ---- */

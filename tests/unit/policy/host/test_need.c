@@ -320,6 +320,23 @@ static void who_always_suffers_keeps_only_its_share(void **unused)
     assert_true(honest->current_kb > kb(2 + 22));
 }
 
+static void a_visitor_gives_back_its_cache(void **unused)
+{
+    (void)unused;
+    lh_open(&h, 40 * unit);
+    struct sim_guest *visitor = warm(guest(0, 2, 64), 1000), *own = guest(0, 2, 64);
+    h.ph.env[0].foreign = true;
+    h.ph.env[0].shares = 1000;
+    h.ph.env[0].priority = 100;
+    minutes(15);
+    assert_in_range(visitor->current_kb, kb(33), kb(34));
+
+    warm(own, 50);
+    minutes(15);
+    assert_in_range(visitor->current_kb, kb(2), kb(3));
+    assert_true(own->current_kb > kb(32));
+}
+
 static void priority_and_shares_come_to_rest(void **unused)
 {
     (void)unused;
@@ -406,6 +423,7 @@ int main(void)
         SMALL(low_headroom_takes_no_guest_and_sends_one_away),
         SMALL(a_burst_does_not_wait_for_a_deaf_balloon),
         SMALL(a_burst_that_is_over_moves_nobody),
+        SMALL(a_visitor_gives_back_its_cache),
         SMALL(priority_and_shares_come_to_rest),
         SMALL(who_asks_for_memory_gives_none),
         BOTH(random_days),

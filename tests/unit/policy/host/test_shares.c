@@ -110,25 +110,134 @@ static void own_weights_keep_their_ratios(void **unused)
     assert_true(fabs(other_gets - 100.0 * 500 / 3750) < 0.5);
 }
 
-static void another_domain_gains_nothing_by_its_weights(void **unused)
+/* Returns the environment, which is that domain's from now on. */
+static unsigned from_domain(unsigned env, unsigned domain, uint32_t shares, double part)
 {
-    (void)unused;
-    h.env[1].foreign = true;
-    busy(0, 4, 256);
-    busy(1, 4, 65535);
-    run(4);
-    assert_float_equal(h.pct[0], 200, 1);
+    h.env[env] = (struct policy_env){.id = ph_id('e', env),
+                                     .shares = shares,
+                                     .priority = 100,
+                                     .foreign = true,
+                                     .home = ph_id('d', domain),
+                                     .home_part = part};
+    h.s.n_envs = env < h.s.n_envs ? h.s.n_envs : env + 1;
+    return env;
 }
 
-static void nodes_made_by_another_domain_give_way(void **unused)
+static void no_visitors_slow_an_own_job(void **unused)
 {
     (void)unused;
-    h.env[1].foreign = true;
-    busy(0, 4, 256);
+    const unsigned seed = 85;
+    struct vi_rng rng;
+
+    print_message("seed %u\n", seed);
+    vi_rng_seed(&rng, seed);
+    for (unsigned round = 0; round < 200; round++) {
+        ph_close(&h);
+        set_up(NULL);
+        h.s.cpus = 1 + vi_rng_below(&rng, 64);
+        h.env[0].shares = 1 + vi_rng_below(&rng, 200);
+
+        unsigned own = busy(0, 1 + vi_rng_below(&rng, h.s.cpus), 16 + vi_rng_below(&rng, 1000));
+        for (unsigned e = 1 + vi_rng_below(&rng, 30); e > 0; e--) {
+            from_domain(e, vi_rng_below(&rng, 8), 1 + vi_rng_below(&rng, 1000), 0);
+            busy(e, 1 + vi_rng_below(&rng, 64), 1 + vi_rng_below(&rng, 65535));
+            if (vi_rng_below(&rng, 4) == 0)
+                busy(e, 1, 1);
+        }
+        run(4);
+        if (1.1 * h.pct[own] < wants[own])
+            fail_msg("round %u: it gets %.0f of %.0f %%", round, h.pct[own], wants[own]);
+    }
+}
+
+static void visitors_get_what_is_left(void **unused)
+{
+    (void)unused;
+    unsigned visitor = busy(from_domain(1, 0, 1000, 0), 4, 65535);
+    run(4);
+    assert_float_equal(h.pct[visitor], 400, 1);
+
+    unsigned own = busy(0, 3, 256);
+    run(1); /* before the policy has seen it */
+    assert_float_equal(h.pct[own], 300, 1);
+    assert_float_equal(h.pct[visitor], 100, 1);
+    run(3);
+    assert_float_equal(ph_view(&h, visitor).entitlement_pct, 100, 1);
+}
+
+static void a_visitor_that_wakes_gains_nothing(void **unused)
+{
+    (void)unused;
+    unsigned own = busy(0, 4, 256), visitor = busy(from_domain(1, 0, 100, 0), 32, 256);
+    wants[visitor] = 20;
+    run(14);
+
+    wants[visitor] = 3200;
     run(1);
+    assert_true(h.pct[own] > 380);
+}
+
+static void guests_in_no_environment_come_first(void **unused)
+{
+    (void)unused;
+    other = (struct policy_unmanaged){.weight = 256, .runnable_pct = 400};
+    h.s.n_unmanaged = 1;
+    busy(from_domain(1, 0, 1000, 0), 32, 256);
+    run(4);
+    assert_true(other_gets > 380);
+}
+
+static void weights_rise_only_while_those_lose_nothing(void **unused)
+{
+    (void)unused;
+    other = (struct policy_unmanaged){.weight = 256, .runnable_pct = 100};
+    h.s.n_unmanaged = 1;
+    busy(0, 3, 256);
+    busy(from_domain(1, 0, 100, 0), 64, 256);
+    run(4);
+    assert_int_equal(h.guest[0].weight, 256);
+    assert_true(other_gets > 92);
+}
+
+static void a_partner_keeps_what_it_was_promised(void **unused)
+{
+    (void)unused;
+    unsigned own = busy(0, 4, 256), stranger = busy(from_domain(3, 1, 1000, 0), 4, 256);
+    unsigned large = busy(from_domain(1, 0, 300, 0.4), 4, 256);
+    unsigned small = busy(from_domain(2, 0, 100, 0.4), 4, 256);
+    run(4);
+    assert_float_equal(h.pct[large], 120, 2);
+    assert_float_equal(h.pct[small], 40, 2);
+    assert_true(h.pct[stranger] > 0 && h.pct[stranger] < 12);
+    assert_true(h.pct[own] > 228);
+
+    h.cfg.foreign_part = 0.1;
+    assert_true(policy_configure(h.p, &h.cfg));
+    run(4);
+    assert_float_equal(h.pct[own], 360, 4);
+}
+
+static void visitors_give_way_in_mode_observe(void **unused)
+{
+    (void)unused;
+    h.cfg.automatic = false;
+    unsigned own = busy(0, 4, 256);
+    busy(from_domain(1, 0, 1000, 0), 8, 65535);
+    run(4);
+    assert_true(h.pct[own] > 380);
+    assert_int_equal(h.guest[own].weight, 256);
+    assert_int_equal(h.s.dom0_weight, 256);
+}
+
+static void who_was_started_here_is_no_visitor(void **unused)
+{
+    (void)unused;
+    unsigned own = busy(0, 4, 256), ours = busy(from_domain(1, 0, 1000, 0), 4, 256);
+    h.guest[ours].hosts_own = true;
     busy(1, 4, 256);
     run(4);
-    assert_true(fabs(h.pct[0] - 2 * h.pct[1]) < 2);
+    assert_float_equal(h.pct[own], 194, 2);
+    assert_float_equal(h.pct[ours], 194, 2);
 }
 
 static void busy_guests_do_not_starve_a_migration(void **unused)
@@ -193,9 +302,15 @@ int main(void)
         cmocka_unit_test_setup_teardown(shares_count_and_vcpus_do_not, set_up, tear_down),
         cmocka_unit_test_setup_teardown(any_guests_get_what_is_named, set_up, tear_down),
         cmocka_unit_test_setup_teardown(own_weights_keep_their_ratios, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(another_domain_gains_nothing_by_its_weights, set_up,
+        cmocka_unit_test_setup_teardown(no_visitors_slow_an_own_job, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(visitors_get_what_is_left, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_visitor_that_wakes_gains_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(guests_in_no_environment_come_first, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(weights_rise_only_while_those_lose_nothing, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(nodes_made_by_another_domain_give_way, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_partner_keeps_what_it_was_promised, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(visitors_give_way_in_mode_observe, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(who_was_started_here_is_no_visitor, set_up, tear_down),
         cmocka_unit_test_setup_teardown(busy_guests_do_not_starve_a_migration, set_up, tear_down),
         cmocka_unit_test_setup_teardown(dom0_is_served_on_the_fullest_host, set_up, tear_down),
         cmocka_unit_test_setup_teardown(leaving_auto_restores_and_a_pause_does_not, set_up,
