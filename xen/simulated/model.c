@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/id_index.h"
+#include "peer/base/index/id_index.h"
 #include "peer/base/amount.h"
 #include "xen/libxl/guest_memory.h"
 #include "xen/simulated/freezer.h"

@@ -2,7 +2,7 @@
 #ifndef PEER_KEEPER_INTERNAL_H
 #define PEER_KEEPER_INTERNAL_H
 
-#include "peer/base/id_index.h"
+#include "peer/base/index/id_index.h"
 #include "peer/base/queue.h"
 #include "peer/common/keeper/keeper.h"
 

@@ -3,7 +3,7 @@
 #ifndef PEER_HOST_HOST_H
 #define PEER_HOST_HOST_H
 
-#include "peer/base/id_index.h"
+#include "peer/base/index/id_index.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/common/link/client.h"
 #include "policy/policy.h"

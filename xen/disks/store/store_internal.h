@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "peer/base/id_index.h"
+#include "peer/base/index/id_index.h"
 #include "peer/base/clock.h"
 #include "xen/disks/snap.h"
 #include "xen/disks/store/storage.h"

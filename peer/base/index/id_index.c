@@ -1,5 +1,5 @@
 /* See id_index.h. */
-#include "peer/base/id_index.h"
+#include "peer/base/index/id_index.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/id_index.h"
+#include "peer/base/index/id_index.h"
 #include "peer/base/rng.h"
 #include "tests/unit/unit.h"
 
