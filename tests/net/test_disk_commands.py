@@ -79,7 +79,7 @@ def made_and_removed():
     refused(h1, "disk", "create", "x", "--copy", "nosuch.img", says="violin image add")
     refused(h1, "disk", "create", "x", "--copy", "root.img:1M", says="more than the disk")
     refused(h1, "disk", "show", "nosuch", says="violin disk list")
-    refused(h1, "disk", "remove", "data", says=("primary copy", "--force"))
+    refused(h1, "disk", "remove", "data", says=("all data of the disk data", "--yes"))
     assert "data" in disks(h1)
     for name in ("data", "root"):
         h1.violin("disk", "remove", name, "--force")

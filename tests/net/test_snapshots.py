@@ -289,7 +289,7 @@ def a_standby_without_space():
 
     refused(f"migrate {guest} {standby.name}", "--drop-snapshots")
     settles(guest, homes[guest])
-    migrate(guest, standby, "--drop-snapshots", "--yes")
+    migrate(guest, standby, "--drop-snapshots --yes")
     assert call(standby.socket, "guest.snapshots", {"guest": guest})["snapshots"] == []
     wait_for("it is partial", lambda: "no longer have it" in violin("env snapshots shop"))
     wait_for("the next standby has none", lambda: "snapshots" not in disk(standby_of(guest), guest + "-xvda"))
@@ -323,7 +323,7 @@ def a_host_gets_a_pool():
     home.set_pool(1)
     refused(f"migrate solo-1 {home.name}", "its disks need 3 MiB")
     settles("solo-1", away)
-    migrate("solo-1", home, "--drop-snapshots", "--yes")  # a return to a stale file needs no space
+    migrate("solo-1", home, "--drop-snapshots --yes")  # a return to a stale file needs no space
     assert not glob.glob(f"{home.dir}/**/*.through", recursive=True)
     wait_for("it is told", lambda: "`violin disk move solo-1-xvda`" in violin("history --kind disk", home))
 

@@ -81,13 +81,13 @@ const struct hv_guest *host_guest(const struct daemon *d, const struct vi_id *uu
     return NULL;
 }
 
-struct env *envs_by_id(struct daemon *d, const struct vi_id *id)
+struct env *envs_by_id(const struct daemon *d, const struct vi_id *id)
 {
     (void)d, (void)id;
     return (struct env *)&env;
 }
 
-struct env *envs_of_guest(struct daemon *d, const struct hv_guest *g)
+struct env *envs_of_guest(const struct daemon *d, const struct hv_guest *g)
 {
     return envs_by_id(d, &g->uuid);
 }
@@ -97,12 +97,12 @@ const char *envs_owner(const struct env *e)
     return e->grant.owner;
 }
 
-const struct env *visitor_env(struct daemon *d, const struct vi_id *guest)
+const struct env *visitor_env(const struct daemon *d, const struct vi_id *guest)
 {
     return envs_by_id(d, guest);
 }
 
-const struct env *envs_of_found(struct daemon *d, const struct found_guest *g)
+const struct env *envs_of_found(const struct daemon *d, const struct found_guest *g)
 {
     return envs_by_id(d, &g->uuid);
 }
