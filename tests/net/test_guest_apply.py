@@ -131,7 +131,7 @@ def disks_come_and_go_without_loss():
     h1.order("guest", "stop", "mail")
     h1.order("migrate", "mail", "host2")
     both = path.read_text()
-    assert [(d[0], d[2]) for d in differences(file_of("mail"))] == [("disk", None)]
+    assert [(d[0], d[2]) for d in differences(file_of("mail"), "--yes")] == [("disk", None)]
     assert "mail-xvdb" in [disk["name"] for disk in h2.json("disk", "list")["disks"]]
     assert len(differences(write("mail.cfg", both))) == 1 and "mail-xvdb" in config("mail")
 

@@ -10,7 +10,7 @@ lab = Lab(hosts=3, settings={"protect-tenure": 8, "settle-time": 0})
 h1, h2, h3 = lab.hosts
 ARCHIVE = f"{lab.dir}/shop-2.tar"
 DELETIONS = ("guest remove shop-2 --yes --disks", "guest rollback shop-2 old --yes --force",
-             "env rollback shop old --yes --force", f"guest restore {ARCHIVE} --replace",
+             "env rollback shop old --yes --force", f"guest restore {ARCHIVE} --replace --yes",
              "disk remove shop-2-xvda --force", "env resize shop 0 --force", "env remove shop --force")
 
 
