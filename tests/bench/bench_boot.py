@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """bench_boot.py: what it costs a host to start all its guests after a power cut. Each guest has one disk.
 The processes are real, and the hypervisor is simulated. GUESTS (a list), HOSTS and RUNS change the figures."""
-import glob, os, sys, time
+import glob
+import os
+import sys
+import time
 
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [here, os.path.join(os.path.dirname(here), "net")]
-from lab import Lab, call, wait_for
-from mortal import kill, running_on
-from report import Report
+from lab import Lab, call, wait_for  # noqa: E402
+from mortal import kill, running_on  # noqa: E402
+from report import Report  # noqa: E402
 
 SIZES = [int(n) for n in os.environ.get("GUESTS", "100 1000").split()]
 HOSTS, RUNS = (int(os.environ.get(name, 3)) for name in ("HOSTS", "RUNS"))

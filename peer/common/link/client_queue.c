@@ -24,14 +24,14 @@
 static const struct {
     unsigned open_max;
     bool shares;
-} groups[GROUPS] = {[GROUP_NONE] = {AGENT_OPEN_MAX},
-                    [GROUP_GUEST_LISTS] = {LISTS_OPEN, .shares = true},
-                    [GROUP_DISK_LISTS] = {LISTS_OPEN, .shares = true},
-                    [GROUP_SNAPSHOT_LISTS] = {LISTS_OPEN, .shares = true},
-                    [GROUP_POINT_LISTS] = {LISTS_OPEN, .shares = true},
-                    [GROUP_NEW_GUESTS] = {MAKINGS_OPEN},
-                    [GROUP_NEW_DISKS] = {MAKINGS_OPEN},
-                    [GROUP_FENCE] = {AGENT_OPEN_MAX}};
+} groups[GROUPS] = {[GROUP_NONE] = {.open_max = AGENT_OPEN_MAX},
+                    [GROUP_GUEST_LISTS] = {.open_max = LISTS_OPEN, .shares = true},
+                    [GROUP_DISK_LISTS] = {.open_max = LISTS_OPEN, .shares = true},
+                    [GROUP_SNAPSHOT_LISTS] = {.open_max = LISTS_OPEN, .shares = true},
+                    [GROUP_POINT_LISTS] = {.open_max = LISTS_OPEN, .shares = true},
+                    [GROUP_NEW_GUESTS] = {.open_max = MAKINGS_OPEN},
+                    [GROUP_NEW_DISKS] = {.open_max = MAKINGS_OPEN},
+                    [GROUP_FENCE] = {.open_max = AGENT_OPEN_MAX}};
 
 /* It must do no harm if later requests pass one of a group. A late removal, for example, could hit
  * a disk that has arrived meanwhile. */
