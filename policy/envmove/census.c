@@ -110,24 +110,30 @@ static double served_at_home(const struct envmove_look *k, const struct envmove_
 }
 
 /* Abroad it gets only what the lender's guests leave, and at home its share even of full hosts. */
-static bool is_displaced(const struct envmoves *s, const struct envmove_tally *abroad,
-                         double at_home)
+static bool is_displaced(const struct envmove_tally *abroad, double at_home)
 {
-    const struct envmove_load job = load_of(abroad);
-    struct envmove_price price = envmove_price(&s->cfg, &job);
-    double gaining_s = (double)s->cfg.horizon / VI_SEC - price.copy_s;
-
-    return at_home > DISPLACED * job.served &&
-           (at_home - job.served) * abroad->busy_pct / 100 * gaining_s > price.cost_s;
+    return at_home > DISPLACED * (1 - abroad->lacking);
 }
 
 /* One count may have met a short peak. If the home is crowded, too, the job would slow those there,
  * and either domain may soon have capacity again. So it waits for that a while. */
-static bool has_waited_enough(const struct envmoves *s, vi_time now, double at_home)
+static bool has_waited_enough(const struct envmoves *s, vi_time waited, double at_home)
 {
-    vi_time since = s->census.of->displaced_since;
+    return waited > 0 && (at_home >= ROOMY || waited >= s->cfg.cooldown);
+}
 
-    return since && now > since && (at_home >= ROOMY || now - since >= s->cfg.cooldown);
+/* The lender is expected to need its CPUs for as long again as it has. So even over a slow link, no
+ * job starves for good. */
+static bool must_flee(const struct envmoves *s, vi_time now, const struct envmove_tally *abroad,
+                      double at_home)
+{
+    vi_time since = s->census.of->displaced_since, waited = since ? now - since : 0;
+    const struct envmove_load job = load_of(abroad);
+    struct envmove_price price = envmove_price(&s->cfg, &job);
+    double gaining_s = fmax((double)s->cfg.horizon, (double)waited) / VI_SEC - price.copy_s;
+
+    return has_waited_enough(s, waited, at_home) &&
+           (at_home - job.served) * abroad->busy_pct / 100 * gaining_s > price.cost_s;
 }
 
 static bool may_return(const struct envmoves *s, vi_time now, const struct envmove_tally *abroad)
@@ -247,7 +253,7 @@ static void judge(struct envmoves *s, vi_time now, const struct envmove_look *ca
     }
 
     double at_home = abroad.guests ? served_at_home(capacity, &abroad) : 0;
-    if (!t->is.by_policy || abroad.by_order || !is_displaced(s, &abroad, at_home))
+    if (!t->is.by_policy || abroad.by_order || !is_displaced(&abroad, at_home))
         t->displaced_since = 0;
     else if (!t->displaced_since)
         t->displaced_since = now;
@@ -260,7 +266,7 @@ static void judge(struct envmoves *s, vi_time now, const struct envmove_look *ca
     else if (may_return(s, now, &abroad))
         gather_at(s, now, HOME, "its home has capacity again, so it returns",
                   (struct policy_outlook){1 - abroad.lacking, 1});
-    else if (has_waited_enough(s, now, at_home))
+    else if (must_flee(s, now, &abroad, at_home))
         gather_at(s, now, HOME, "the other domain needs its CPUs, so it returns",
                   (struct policy_outlook){1 - abroad.lacking, at_home});
 }

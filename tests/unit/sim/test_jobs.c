@@ -94,8 +94,9 @@ static void a_job_is_made_where_the_cpus_are(void **unused)
 }
 
 /* The job is made in `away`, whose own job then wants all CPUs there. */
-#define DISPLACED(run)                                                                             \
-    "run " run "\nplace\nlink 10Gb/s\n"                                                            \
+#define DISPLACED(run) DISPLACED_OVER("10Gb/s", run)
+#define DISPLACED_OVER(link, run)                                                                  \
+    "run " run "\nplace\nlink " link "\n"                                                          \
     "environment job in home guests 2 vcpus 8 spins start 60s anywhere\nstage job\n"               \
     "environment own in away guests 2 vcpus 8 spins start 200s\nstage own for 9000s\n" ANCHORED(   \
         "2", "9000s")
@@ -121,6 +122,14 @@ static void a_displaced_job_returns_to_a_full_home(void **unused)
     assert_int_equal(play(SITES("") DISPLACED("1500s")), 2);
     assert_true(is_at_home());
     assert_int_equal(run->w->env[1].moves, 0);
+}
+
+/* Its copy takes longer than `payoff-horizon`. */
+static void a_displaced_job_returns_over_a_slow_link(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SITES("") DISPLACED_OVER("100Mb/s", "6000s")), 2);
+    assert_true(is_at_home());
 }
 
 /* It has just come by a move, and the third domain is idle only since then. */
@@ -150,6 +159,7 @@ int main(void)
         cmocka_unit_test_teardown(the_lenders_job_is_not_slowed, tear_down),
         cmocka_unit_test_teardown(a_displaced_job_waits_before_it_crowds_its_home, tear_down),
         cmocka_unit_test_teardown(a_displaced_job_returns_to_a_full_home, tear_down),
+        cmocka_unit_test_teardown(a_displaced_job_returns_over_a_slow_link, tear_down),
         cmocka_unit_test_teardown(a_displaced_job_goes_on_without_a_cooldown, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
