@@ -47,7 +47,7 @@ install: $(BUILD)/violin $(BUILD)/rounds.so
 	install -m 755 deploy/examples/cluster/*.sh $(DESTDIR)$(PREFIX)/share/violin/examples/cluster
 	install -m 644 deploy/examples/cluster/*.conf deploy/examples/cluster/*.cfg deploy/examples/cluster/README.md $(DESTDIR)$(PREFIX)/share/violin/examples/cluster
 	install -d $(DESTDIR)$(PREFIX)/share/doc/violin/deploy/doc
-	install -m 644 deploy/status-page.png $(DESTDIR)$(PREFIX)/share/doc/violin/deploy
+	install -m 644 deploy/status-page.png deploy/CHANGELOG.md $(DESTDIR)$(PREFIX)/share/doc/violin/deploy
 	install -m 644 deploy/doc/*.md $(DESTDIR)$(PREFIX)/share/doc/violin/deploy/doc
 	@if command -v lowdown >/dev/null; then $(MAKE) $(MANPAGES) && install -d $(DESTDIR)$(PREFIX)/share/man/man7 && \
 	    install -m 644 $(MANPAGES) $(DESTDIR)$(PREFIX)/share/man/man7; else \
