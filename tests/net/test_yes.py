@@ -269,7 +269,7 @@ def guests_disks_and_images():
         h1, h2 = lab.hosts
         do(h1, "env create office", "env create empty", "env remove empty", "env create lent", "env allow lent away",
            "drain host2 --wait", f"env create web --guests 5 {SMALL} --disk 1M", "env stop web --force",
-           f"env create shop --guests 1 {SMALL} --disk 1M",
+           f"env create shop --guests 1 {SMALL} --disk 1M", "env stop shop --force",
            "undrain host2", "env snapshot web one", *(f"guest snapshot web-{n} own" for n in (1, 2, 3)),
            f"guest backup web-1 {lab.dir}/web-1.tar", "disk create spare 1M",
            "image add " + write(lab, "unused", "an image"),

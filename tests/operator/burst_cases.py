@@ -58,11 +58,12 @@ def all_of_many_guests_start_after_a_boot(world):
 
 @case
 def parallel_creations_leave_no_disk_over(world):
-    """Some of the guests leave for other hosts before their first start."""
+    """Half of the guests are too large for their host, so some leave before their first start."""
     host, count = world.home[0], 100
-    equip(world, 64, 64, 64)
+    equip(world, 2, 256, 256)
     must(world, host, "env create e")
-    all_succeed(world, [Command(host, f"guest create e-g{n} --env e {SMALL}") for n in range(count)])
+    all_succeed(world, [Command(host, f"guest create e-g{n} --env e {SMALL} --vcpus {4 if n % 2 else 1}")
+                        for n in range(count)])
 
     running = [len(running_on(each)) for each in world.home]
     assert sum(running) == count and running[0] < count, running

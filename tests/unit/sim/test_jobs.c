@@ -106,7 +106,7 @@ static void the_lenders_job_is_not_slowed(void **unused)
     (void)unused;
     play(SITES("") DISPLACED("700s"));
     assert_false(is_at_home());
-    assert_in_range(100 * run->w->env[1].rate, 91, 100);
+    assert_in_range(100 * run->w->env[1].rate / 8, 91, 100); /* percent of its 8 vCPUs */
 }
 
 static void a_displaced_job_waits_before_it_crowds_its_home(void **unused)
