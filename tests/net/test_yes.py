@@ -149,11 +149,20 @@ class AtTerminal:
         self.process = subprocess.Popen(command[0], env=command[1], stdin=self.terminal, stdout=subprocess.DEVNULL,
                                         stderr=subprocess.PIPE)
         self.said = b""
-        while not self.said.endswith(PROMPT) and (more := self.process.stderr.read1()):
-            self.said += more
+        self.await_question()
 
-    def answer(self, keys):
+    def await_question(self):
+        said = b""
+        while not said.endswith(PROMPT) and (more := self.process.stderr.read1()):
+            said += more
+        self.said += said
+
+    def answer(self, keys, then=b""):
+        """then: the answer to a second question."""
         os.write(self.keys, keys)
+        if then:
+            self.await_question()
+            os.write(self.keys, then)
         self.said += self.process.communicate(timeout=200)[1]
         os.close(self.keys)
         os.close(self.terminal)
@@ -287,6 +296,25 @@ def guests_disks_and_images():
 
 
 part("others")
+
+
+@test
+def a_yes_counts_only_for_what_was_named():
+    with site(1) as lab:
+        (h,) = lab.hosts
+        do(h, f"env create web --guests 2 {SMALL} --disk 1M", "env stop web --force", "disk create precious 1M")
+        smaller = write(lab, "web.env", 'name = web\nguests = 1\nkernel = vmlinuz\nmemory = 64\ndisk = {"1M"}\n')
+
+        for line, added, *meanwhile in (
+                ("guest remove web-1 --disks", "precious", "disk attach precious web-1"),
+                (f"env apply {smaller}", "web-3", "env resize web 3", "env stop web --force"),
+                ("env remove web", "web-4", "env resize web 4", "env stop web --force")):
+            asking = AtTerminal(of_operator(h)(line))
+            do(h, *meanwhile)
+            before = state_at_rest(lab)
+            status, said = asking.answer(b"y\n", then=b"n\n")
+            assert status == 1 and added in said.split("changed meanwhile")[1], (line, said)
+            assert state(lab) == before, line
 
 
 @test

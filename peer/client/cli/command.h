@@ -184,6 +184,12 @@ bool cli_is_month(const char *text);
  */
 #define CLI_LOSS_MAX 4096 /* for a list of names in that text */
 int cli_confirm(const struct args *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Looks up what is at stake now, and writes that text; "": nothing. Returns CLI_OK or a failure. */
+typedef int cli_stakes(struct cli_client *c, const struct args *a, void *arg,
+                       char loss[CLI_LOSS_MAX]);
+/* As cli_confirm(), if others may add to the loss while the question waits. A yes counts only for
+ * what was named, so this looks again afterwards, and asks anew if that has changed. */
+int cli_confirm_stakes(struct cli_client *c, const struct args *a, cli_stakes *look_up, void *arg);
 /* For a question on which no data depends. False also if nobody can be asked. */
 bool cli_wants(const struct args *a, const char *question);
 

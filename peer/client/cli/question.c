@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <poll.h>
 #include <stdarg.h>
+#include <string.h>
 #include <strings.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -92,5 +93,23 @@ int cli_confirm(const struct args *a, const char *fmt, ...)
     default:
         fputc('\n', stderr);
         return cli_fail("nothing was done, since nobody has answered: add `--yes`");
+    }
+}
+
+int cli_confirm_stakes(struct cli_client *c, const struct args *a, cli_stakes *look_up, void *arg)
+{
+    char agreed[CLI_LOSS_MAX] = "";
+
+    for (;;) {
+        char loss[CLI_LOSS_MAX] = "";
+        int err = look_up(c, a, arg, loss);
+        if (err || a->yes || !loss[0] || !strcmp(loss, agreed))
+            return err;
+
+        if (agreed[0])
+            fprintf(stderr, "Nothing is deleted yet, since that has changed meanwhile.\n");
+        if ((err = cli_confirm(a, "%s", loss)))
+            return err;
+        strcpy(agreed, loss);
     }
 }

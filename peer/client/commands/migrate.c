@@ -81,21 +81,21 @@ void cli_show_handover(void *arg, const msgpack_object *h, const msgpack_object 
         say_moved(h, cli_text(operation, "subject"));
 }
 
-static int confirm_dropping(struct cli_client *c, const struct args *a)
+static int look_up_snapshots(struct cli_client *c, const struct args *a, void *unused,
+                             char loss[CLI_LOSS_MAX])
 {
     char names[CLI_LOSS_MAX] = "";
     msgpack_object r;
-    if (!a->drop_snapshots || a->yes)
-        return CLI_OK;
-
+    (void)unused;
     int err = cli_call(c, "guest.snapshots", CLI_PARAM("guest", a->arg[0]), &r);
     if (err)
         return err;
 
     for (const msgpack_object *snapshot = NULL; cli_each(cli_get(&r, "snapshots"), &snapshot);)
         vi_text_item(names, sizeof names, ", ", "%s", cli_text(snapshot, "name"));
-    return names[0] ? cli_confirm(a, "this deletes the snapshots of %s (%s)", a->arg[0], names)
-                    : CLI_OK;
+    if (names[0])
+        vi_text_add(loss, CLI_LOSS_MAX, "this deletes the snapshots of %s (%s)", a->arg[0], names);
+    return CLI_OK;
 }
 
 int cli_migrate(struct cli_client *c, struct args *a)
@@ -106,7 +106,7 @@ int cli_migrate(struct cli_client *c, struct args *a)
     int err;
     if (a->max_pause && envfile_set(&f, "max-pause", a->max_pause, why, sizeof why))
         return cli_usage("%s", why);
-    if ((err = confirm_dropping(c, a)))
+    if (a->drop_snapshots && !a->yes && (err = cli_confirm_stakes(c, a, look_up_snapshots, NULL)))
         return err;
 
     const struct cli_param *p = CLI_PARAMS(

@@ -294,23 +294,6 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
     return err;
 }
 
-/* A yes wouldn't be enough for guests that run, so nobody is asked for one. */
-static int confirm_extra(const struct args *a, const struct envfile *f, const struct plan *n)
-{
-    char names[CLI_LOSS_MAX] = "";
-    if (!n->extra || a->force)
-        return CLI_OK;
-    if (n->needs_force && !a->yes)
-        return cli_fail("%s has more guests than the file says, and some run (%s): use `--force` "
-                        "to delete them with their disks",
-                        f->name, n->running);
-
-    for (unsigned number = (unsigned)f->guests + 1; number <= GUESTS_MOST; number++)
-        if (n->there[number])
-            add_name(names, sizeof names, n->name_of[number]);
-    return cli_confirm(a, "the file has fewer guests, so this deletes all data of %s", names);
-}
-
 static int remove_extra(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
     msgpack_object job;
@@ -445,6 +428,40 @@ static int look_again(struct cli_client *c, const struct args *a, const struct e
     return env_refuse_unknown_guest(f, &n->settings, "it is created without its settings");
 }
 
+static int look_up_extra(struct cli_client *c, const struct args *a, void *file,
+                         char loss[CLI_LOSS_MAX])
+{
+    const struct envfile *f = file;
+    struct plan n = {.create = false};
+    char names[CLI_LOSS_MAX] = "";
+    msgpack_object job;
+    int err = look(c, a, f, &job);
+    if (err)
+        return err;
+
+    look_at(&n, &job, f);
+    for (unsigned number = (unsigned)f->guests + 1; number <= GUESTS_MOST; number++)
+        if (n.there[number])
+            add_name(names, sizeof names, n.name_of[number]);
+    if (names[0])
+        vi_text_add(loss, CLI_LOSS_MAX, "the file has fewer guests, so this deletes all data of %s",
+                    names);
+    return CLI_OK;
+}
+
+/* A yes wouldn't be enough for guests that run, so nobody is asked for one. */
+static int confirm_extra(struct cli_client *c, const struct args *a, const struct envfile *f,
+                         const struct plan *n)
+{
+    if (!n->extra || a->force || a->yes)
+        return CLI_OK;
+    if (n->needs_force)
+        return cli_fail("%s has more guests than the file says, and some run (%s): use `--force` "
+                        "to delete them with their disks",
+                        f->name, n->running);
+    return cli_confirm_stakes(c, a, look_up_extra, (void *)f);
+}
+
 static int carry_out(struct cli_client *c, const struct args *a, const struct envfile *f,
                      struct plan *n)
 {
@@ -452,7 +469,7 @@ static int carry_out(struct cli_client *c, const struct args *a, const struct en
     if (lacks_guest && !n->create)
         return env_refuse_unknown_guest(f, &n->settings, "nothing is changed");
 
-    int err = confirm_extra(a, f, n);
+    int err = confirm_extra(c, a, f, n);
     if (!err)
         err = env_prepare_settings(c, a, f, &n->settings);
     if (!err && n->extra)

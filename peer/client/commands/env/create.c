@@ -289,11 +289,13 @@ static void name_absent(struct cli_client *c, const char *env)
 
 /* A host that has just started may not know of other hosts' guests yet. So an environment for which
  * Violin has made some never counts as empty. */
-static int confirm_removal(struct cli_client *c, const struct args *a)
+static int look_up_removal(struct cli_client *c, const struct args *a, void *unused,
+                           char loss[CLI_LOSS_MAX])
 {
     const char *env = a->arg[0];
     char names[CLI_LOSS_MAX] = "", owner[CLI_TEXT_MAX] = "";
     msgpack_object shown;
+    (void)unused;
     int err = cli_call(c, "env.show", CLI_PARAM("name", env), &shown);
     if (err)
         return err;
@@ -309,12 +311,11 @@ static int confirm_removal(struct cli_client *c, const struct args *a)
     if (!all || cli_length(cli_get(all, "missing")))
         vi_text_item(names, sizeof names, ", ", "perhaps guests on hosts that don't answer");
 
-    if (!names[0] && !has_made)
-        return CLI_OK;
-    return cli_confirm(a,
-                       "this deletes %s%s and the guests that Violin made for it, with their "
-                       "disks. It has %s",
-                       env, owner, names[0] ? names : "no known guests");
+    if (names[0] || has_made)
+        vi_text_add(loss, CLI_LOSS_MAX,
+                    "this deletes %s%s and its nodes, with their disks. It has %s", env, owner,
+                    names[0] ? names : "no known guests");
+    return CLI_OK;
 }
 
 static int do_remove(struct cli_client *c, struct args *a)
@@ -325,7 +326,7 @@ static int do_remove(struct cli_client *c, struct args *a)
         return cli_fail("the guests of %s have snapshots, which go with their disks: add `--force`",
                         a->arg[0]);
     name_absent(c, a->arg[0]);
-    if (!a->force && !a->yes && (err = confirm_removal(c, a)))
+    if (!a->force && !a->yes && (err = cli_confirm_stakes(c, a, look_up_removal, NULL)))
         return err;
 
     err = by_name(c, a, "env.remove", "removed");

@@ -178,24 +178,31 @@ static void read_removal(const struct args *a, const msgpack_object *r, struct r
     }
 }
 
-static int confirm_removal(const struct args *a, const struct removal *what)
+static int look_up_removal(struct cli_client *c, const struct args *a, void *removal,
+                           char loss[CLI_LOSS_MAX])
 {
-    if (!what->gone[0])
-        return cli_confirm(a, "this deletes the configuration of %s, but no disk", a->arg[0]);
-    return cli_confirm(a, "this removes %s and all data of %s", a->arg[0], what->gone);
+    struct removal *what = removal;
+    msgpack_object r;
+    int err = cli_call(c, "guest.remove",
+                       CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("check", 1)), &r);
+    if (err)
+        return err;
+
+    read_removal(a, &r, what);
+    if (what->gone[0])
+        snprintf(loss, CLI_LOSS_MAX, "this removes %s and all data of %s", a->arg[0], what->gone);
+    else
+        snprintf(loss, CLI_LOSS_MAX, "this deletes the configuration of %s, but no disk",
+                 a->arg[0]);
+    return CLI_OK;
 }
 
 int cli_guest_remove(struct cli_client *c, struct args *a)
 {
     struct removal what;
     msgpack_object r;
-    int err;
-
-    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("check", 1));
-    if ((err = cli_call(c, "guest.remove", p, &r)))
-        return err;
-    read_removal(a, &r, &what);
-    if ((err = confirm_removal(a, &what)))
+    int err = cli_confirm_stakes(c, a, look_up_removal, &what);
+    if (err)
         return err;
 
     c->with_disks = a->disks;
