@@ -339,8 +339,8 @@ int keeper_arrived_off(struct keeper *k, vi_time wall, const struct guest_record
         return VI_EFULL;
 
     g->is.want = start ? WANT_RUN : WANT_STOP;
-    g->starting = g->attended = start;
-    g->ordered = g->was_off = start && come->origin == ORIGIN_MIGRATED;
+    g->starting = g->attended = g->was_off = start;
+    g->ordered = start && come->origin == ORIGIN_MIGRATED;
     g->watch.moves_off = true;
     return keeper_write(k, g);
 }
@@ -547,6 +547,8 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
 
     g->is.want = want;
     keeper_new_start(g);
+    if (!before.attended || !before.starting)
+        g->was_off = !before.starting;
     g->starting = want == WANT_RUN && (must_start || g->starting);
     g->attended = g->starting;
     g->turn.queued = false;

@@ -215,7 +215,7 @@ static void refuse_for_disk(const struct step *s, enum run_verdict verdict, cons
 {
     keeper_say(s->g, run_verdict_reason(verdict), why);
     s->g->again = s->now + SILENT_AGAIN;
-    if (verdict == RUN_HOST_SILENT && s->g->ordered)
+    if (verdict == RUN_HOST_SILENT && (s->g->ordered || (is_made(s->g) && s->g->attended)))
         withdraw_order(s);
     if (verdict != RUN_OTHER_WRITER || is_made(s->g))
         return;

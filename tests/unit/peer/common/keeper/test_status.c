@@ -166,12 +166,74 @@ static void test_a_slow_start_says_for_whom_it_waits(void **state)
     assert_int_equal(g->reason, REASON_NONE);
 }
 
+static int save(void *arg, enum guest_row row, const struct vi_id *key, const uint8_t *data,
+                size_t len)
+{
+    (void)arg, (void)row, (void)key, (void)data, (void)len;
+    return 0;
+}
+
+static void all_is_ready(void *arg, const struct guest_record *is, struct run_facts *out)
+{
+    (void)arg, (void)is;
+    out->owned = out->leased = out->network = true;
+}
+
+static enum run_elsewhere nowhere(void *arg, const struct guest_record *is, struct guest_found *out)
+{
+    (void)arg, (void)is, (void)out;
+    return ELSEWHERE_NO;
+}
+
+static enum run_writers silent(void *arg, const struct guest_record *is, char *why, size_t cap)
+{
+    (void)arg, (void)is;
+    snprintf(why, cap, "host2 doesn't answer");
+    return WRITERS_SILENT;
+}
+
+static bool is_not_gone(void *arg, const struct vi_id *env)
+{
+    (void)arg, (void)env;
+    return false;
+}
+
+static void test_a_node_stays_off_without_its_yes(void **state)
+{
+    const struct hv_description node = {.name = "db",
+                                        .vcpus = 1,
+                                        .n_vifs = 1,
+                                        .target_kb = 65536,
+                                        .max_kb = 65536,
+                                        .weight = HV_WEIGHT,
+                                        .vifs = {{.environment = {{9}}}}};
+    (void)state;
+    k.hooks = (struct keeper_hooks){.save = save,
+                                    .facts = all_is_ready,
+                                    .elsewhere = nowhere,
+                                    .writers = silent,
+                                    .env_gone = is_not_gone};
+    keep(WANT_STOP);
+    assert_int_equal(guest_describe(&g->is, &node), 0);
+    seen = empty;
+
+    keeper_want(&k, g, WANT_RUN);
+    assert_int_equal(step(empty, 0), -1);
+    assert_int_equal(g->reason, REASON_HOST_SILENT);
+    assert_int_equal(g->is.want, WANT_STOP);
+
+    keeper_want(&k, g, WANT_RUN);
+    keeper_vouch(g);
+    assert_int_equal(step(empty, 0), KEEPER_OP_CREATE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_states),
                                        cmocka_unit_test(test_failover_runs_only_its_own_domain),
                                        cmocka_unit_test(test_stop_between_creation_and_start),
                                        cmocka_unit_test(test_a_slow_start_says_for_whom_it_waits),
-                                       cmocka_unit_test(test_failover_fails)};
+                                       cmocka_unit_test(test_failover_fails),
+                                       cmocka_unit_test(test_a_node_stays_off_without_its_yes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
