@@ -318,13 +318,15 @@ void agent_calls_end(struct agent_client *c, int err, const char *text)
     VI_ASSERT(c->n_requests == 0);
 }
 
-/* A change waits for its turn as long as the agent answers others. */
+/* As long as the agent answers others, only a list can be late. Hashing an image may take longer.
+ */
 static bool is_overdue(const struct agent_client *c, const struct request *r, bool is_sent)
 {
     bool is_old = c->ticks - r->since > PATIENCE_TICKS;
     bool agent_is_silent = c->ticks - c->heard > PATIENCE_TICKS;
+    bool may_give_up = r->only_asks || !is_sent;
 
-    return is_old && (r->only_asks || (!is_sent && agent_is_silent));
+    return is_old && (groups[r->group].shares || (may_give_up && agent_is_silent));
 }
 
 void agent_calls_tick(struct agent_client *c)
