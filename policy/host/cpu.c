@@ -242,8 +242,9 @@ static void weigh_guests(struct policy *p, vi_time now, struct division *v)
         double divided = fmax(1, v->s.weight[i] * e->factor);
         uint32_t w = restores ? g->in.own_weight : (uint32_t)lround(divided);
 
-        /* Visitors give way in mode `observe`, too, as they keep their limits there. */
-        p->undoing = restores || (policy_undoes(p) && e->visits);
+        /* Visitors give way in every mode, and on a paused host. Or their home could start one with
+         * any weight then. */
+        p->undoing = restores || e->visits;
         if (g->in.frozen || !is_worth_it(g->in.weight, w, g->in.own_weight))
             continue;
         set_weight(p, now, g, w, e->is.shares);

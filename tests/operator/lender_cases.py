@@ -2,7 +2,7 @@
 from observe import domains_on
 from plan import PLAN
 from scripts import SMALL, case, crash, host_of, hosts_of, must
-from stage import clock, wait_for
+from stage import call, clock, wait_for
 
 SLOWEST = 1.1  # times as long as alone
 NOTICED = 15  # seconds in which the policy has seen a new load
@@ -65,6 +65,26 @@ def a_visitor_gives_way_and_is_recalled_to_a_full_home(world):
     must(world, clerk, "env move e home")
     clock.sleep(NOTICED)
     assert int(listed(host_of(world, "e-1"), "e-1")["weight"]) == CONFIGURED_WEIGHT
+
+
+@case
+def a_visitor_that_starts_on_a_paused_host_gives_way(world):
+    """Its low weight is no reason for a warning, either."""
+    clerk = world.home[0]
+    must(world, clerk, f"env create e --guests 1 --vcpus 2 --weight 65535 {SMALL} --allow away")
+    wait_for("the other domain knows it", lambda: all(hosts_of(host, "e") for host in world.away))
+    must(world, clerk, "env move e away")
+    lender = host_of(world, "e-1")
+    fill(world, [lender])
+    clock.sleep(120)
+    assert "weight" not in str(call(lender.socket, "status", {})["warnings"])
+
+    must(world, lender, "pause")
+    must(world, clerk, "guest stop e-1")
+    must(world, clerk, "guest start e-1 --here")
+    make_busy(world, "e-1")
+    clock.sleep(NOTICED)
+    assert SLOWEST * pace(world, f"{lender.name}job-1") >= 1
 
 
 @case

@@ -45,7 +45,8 @@ static bool lacks(struct daemon *d, const struct hv_guest *g, char *out, size_t 
 {
     struct policy_view v;
     bool managed = policy_view(d->policy, daemon_now(), &g->uuid, &v);
-    bool weighed = managed && (host_paused(d) || !strcmp(d->cfg.mode, "auto"));
+    bool visits = policy_visit(d->policy, &g->uuid).is;
+    bool weighed = managed && (visits || host_paused(d) || !strcmp(d->cfg.mode, "auto"));
     uint64_t due = managed ? v.guaranteed_kb : g->own_kb,
              has = v.stuck ? g->current_kb : g->target_kb;
 
