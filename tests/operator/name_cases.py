@@ -2,7 +2,7 @@
 from command import Command
 from observe import domains_on
 from scripts import SMALL, case, crash, ended, fail_with, move_abroad, must
-from stage import call, wait_for
+from stage import call, clock, wait_for
 
 
 def guests_named(world, name):
@@ -49,6 +49,7 @@ def a_visitor_and_its_disk_need_their_domain(world):
     (_, after) = guests_named(world, "e-1")["home"]
     assert after["domid"] == before and len(after["disks"]) == 1, after
 
+    fail_with(ended(world, Command(host, "guest rename e-1@home mail")), "only its home can rename it")
     must(world, other, "disk grow e-1-xvda@home 2M")
     must(world, other, f"migrate e-1@home {other.name}")
     must(world, host, "guest stop e-1@home")
@@ -80,6 +81,18 @@ def a_visitor_takes_no_name_and_keeps_its_own(world):
     wait_for("it has left", lambda: not domains_on(host))
     assert guests_named(world, "e-1").keys() == {"home"}
     assert "e-1" not in told_xendomains(host)
+
+
+@case
+def the_copy_that_a_visitor_leaves_needs_its_id(world):
+    host, _ = receive_a_visitor(world)
+    must(world, world.home[0], "env move e home")
+    clock.sleep(30)
+
+    (left,) = call(host.socket, "disk.list", {})["disks"]
+    for verb in "revive", "remove":
+        fail_with(ended(world, Command(host, f"disk {verb} e-1-xvda --yes")), f"write its id, {left['id']}")
+    must(world, host, f"disk remove {left['id']} --yes")
 
 
 @case

@@ -142,12 +142,13 @@ static void judge_replaced(struct backup_job *j)
 {
     const struct hv_description *g = &j->m.guest;
     const struct kept_guest *kept = original_here(j);
+    char typed[HV_FULL_NAME_MAX];
 
     if (!host_owns(j->d, &g->uuid))
         restore_obstacle(j, VI_ESTATE, "%s is migrating: see `violin handover list`", g->name);
     else if (!kept || !guests_is_unlisted(j->d, kept) || kept->starting || kept->busy)
         restore_obstacle(j, VI_ESTATE, "%s isn't off: use `violin guest stop %s`", g->name,
-                         g->name);
+                         host_guest_typed(j->d, &g->uuid, g->name, typed));
 }
 
 static void judge_row(struct backup_job *j, const struct roster_entry *e, const struct vi_id *at)

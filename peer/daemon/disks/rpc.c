@@ -31,6 +31,7 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
     const struct disk_info *k = all->known ? host_disk_named(d, text) : NULL;
     const struct disk_info *namesake = k ? NULL : host_disk_holding(d, text);
     const char *home = namesake ? host_disk_home(d, &namesake->record.id) : NULL;
+    char id[VI_ID_TEXT];
 
     if (!all->ops)
         rpc_error(call, VI_EUNSUPPORTED,
@@ -40,6 +41,10 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
     else if (home)
         rpc_error_for(call, VI_DISK_NOT_HERE, VI_ENOTFOUND, HOST_OF_OTHER_DOMAIN, text, "a disk",
                       home, text, home);
+    else if (namesake)
+        rpc_error_for(call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
+                      "`%s` is a stale copy that another domain's guest has left: write its id, %s",
+                      text, vi_id_format(&namesake->record.id, id));
     else if (!k)
         rpc_error_for(call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
                       "there is " PHRASE_NO_DISK

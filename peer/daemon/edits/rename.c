@@ -232,6 +232,9 @@ void edits_do_rename(struct daemon *d, struct rpc_call *call)
         answer(t, SPREAD_DONE);
     else if (finds_original_by_name(t))
         draft_refuse(t, VI_ESTATE, 0, EDITS_UNSETTLED, was.name, "name");
+    else if (visitor_env(d, &was.uuid) && !apart_withholds(d, &was.uuid))
+        draft_refuse(t, VI_EAUTH, 0,
+                     "%s is a visitor, and only its home can rename it, once it is back", m.typed);
     else if (reserver && strcmp(name, first) != 0)
         draft_refuse(t, VI_EEXIST, 0, EDITS_NAME_OF_NODE, name, reserver->def.name);
     else

@@ -396,7 +396,7 @@ void envmove_order(struct daemon *d, const struct vi_id *env, const char *domain
 
 void envmove_do_env_move(struct daemon *d, struct rpc_call *call)
 {
-    char name[128], domain[CERT_NAME_MAX + 1];
+    char name[128], domain[CERT_NAME_MAX + 1], why[400];
     const struct env *e;
     if (!rpc_param_text(call, "name", true, name, sizeof name) ||
         !rpc_param_text(call, "domain", true, domain, sizeof domain))
@@ -405,6 +405,8 @@ void envmove_do_env_move(struct daemon *d, struct rpc_call *call)
     if (!e)
         rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
                   name);
+    else if (strcmp(domain, e->def.home) && envs_check_named(d, e, name, why, sizeof why))
+        rpc_error(call, VI_ENOTFOUND, "%s", why);
     else if (e->protection.on && strcmp(domain, d->me.cert.domain))
         rpc_error(call, VI_ESTATE,
                   "%s is protected, and its witnesses and standbys can't follow it to another "

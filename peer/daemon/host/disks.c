@@ -223,12 +223,14 @@ const struct disk_info *host_disk_holding(const struct daemon *d, const char *na
     return NULL;
 }
 
+/* A copy that a visitor has left has no known home, and so only its id means it. */
 const struct disk_info *host_disk_named(const struct daemon *d, const char *name_or_id)
 {
     const struct host_disks *all = d->host->disks;
     struct vi_id id;
     for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
-        if (host_disk_is_called(d, name_or_id, &k->record.id, k->record.name))
+        if (host_disk_is_called(d, name_or_id, &k->record.id, k->record.name) &&
+            (k->record.worth != DISK_IS_VISITORS || strchr(name_or_id, '@')))
             return k;
     return vi_id_parse(&id, name_or_id) ? NULL : host_disk(d, &id);
 }

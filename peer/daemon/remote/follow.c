@@ -68,11 +68,7 @@ static const struct disk_info *own_copy(struct daemon *d, const char *name)
 {
     const struct disk_info *k = host_disk_named(d, name);
 
-    bool is_left_by_visitor = k && k->record.worth == DISK_IS_VISITORS;
-
-    return k && !is_left_by_visitor && host_disk_is_called(d, name, &k->record.id, k->record.name)
-               ? k
-               : NULL;
+    return k && host_disk_is_called(d, name, &k->record.id, k->record.name) ? k : NULL;
 }
 
 /* Another host's disk of the name may be another disk, so the guest is no reason to go there. */

@@ -445,21 +445,23 @@ static int restore(struct restoring *s)
 }
 
 /* The guest may have been renamed since its backup. */
-static const char *present_name(const struct restoring *s, char out[HV_NAME_MAX])
+static const char *present_name(const struct restoring *s, char out[HV_FULL_NAME_MAX])
 {
     char uuid[VI_UUID_TEXT];
     const msgpack_object *there = NULL;
     const msgpack_object *r =
         cli_peek(s->c, "locate", CLI_PARAM("guest", vi_uuid_format(&s->m.guest.uuid, uuid)));
 
-    return cli_each(cli_get(r, "found"), &there) && cli_get_text(there, "name", out, HV_NAME_MAX)
-               ? out
-               : s->m.guest.name;
+    if (!cli_each(cli_get(r, "found"), &there) || !cli_get_text(there, "name", out, HV_NAME_MAX))
+        return s->m.guest.name;
+    if (cli_get(there, "home_domain"))
+        vi_text_add(out, HV_FULL_NAME_MAX, "@%s", cli_text(there, "home_domain"));
+    return out;
 }
 
 static int confirm_replacing(const struct restoring *s)
 {
-    char name[HV_NAME_MAX], disks[CLI_TEXT_MAX] = "";
+    char name[HV_FULL_NAME_MAX], disks[CLI_TEXT_MAX] = "";
 
     if (!s->a->replace || s->a->check || s->a->yes)
         return CLI_OK;
