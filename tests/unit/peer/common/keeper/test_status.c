@@ -200,9 +200,9 @@ static bool is_not_gone(void *arg, const struct vi_id *env)
 
 static void test_a_node_stays_off_without_its_yes(void **state)
 {
-    const struct hv_description node = {.name = "db",
+    const struct hv_description node = {.uuid = {{1}},
+                                        .name = "db",
                                         .vcpus = 1,
-                                        .n_vifs = 1,
                                         .target_kb = 65536,
                                         .max_kb = 65536,
                                         .weight = HV_WEIGHT,
@@ -214,6 +214,8 @@ static void test_a_node_stays_off_without_its_yes(void **state)
                                     .writers = silent,
                                     .env_gone = is_not_gone};
     keep(WANT_STOP);
+    g->is.uuid = node.uuid;
+    id_index_put(&k.by_uuid, 0, &node.uuid);
     assert_int_equal(guest_describe(&g->is, &node), 0);
     seen = empty;
 
