@@ -93,6 +93,10 @@ void cli_print_moves(struct cli_client *c, const char *guest, const char *headin
  * last state, valid until the next call. Returns 0, or an exit status with the reason printed. */
 int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
                 const struct cli_param *p, msgpack_object *job);
+/* Has a resize failed only because nobody has agreed to the deletion of its `surplus`? confirmed:
+ * the `surplus_id` that it was given, or "". */
+bool cli_job_needs_yes(const struct cli_client *c, const struct args *a, const msgpack_object *job,
+                       const char *confirmed);
 /* Says how far a job is. kind: such as "stop". */
 void cli_job_sentence(const msgpack_object *job, const char *kind, char *out, size_t cap);
 /* env/create.c: the environment that the command names, with its options that have a text as keys.

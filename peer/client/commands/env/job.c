@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
+#include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/internal.h"
 
@@ -142,6 +143,22 @@ static bool lacks_a_host(const msgpack_object *job)
     return false;
 }
 
+bool cli_job_needs_yes(const struct cli_client *c, const struct args *a, const msgpack_object *job,
+                       const char *confirmed)
+{
+    bool has_other_surplus =
+        cli_get(job, "surplus_id") && !cli_text_is(job, "surplus_id", confirmed);
+
+    return !a->yes && !a->force && c->code == VI_ESTATE && has_other_surplus;
+}
+
+static const char *confirmed_in(const struct cli_param *p)
+{
+    while (p->key && strcmp(p->key, "surplus_id") != 0)
+        p++;
+    return p->key ? p->text : "";
+}
+
 int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
                 const struct cli_param *p, msgpack_object *job)
 {
@@ -155,8 +172,8 @@ int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
     err = cli_await(c, a->json ? NULL : show_progress, last, job);
     if (isatty(2) && last[0])
         fprintf(stderr, "\r\033[K");
-    if (err == CLI_FAILED && cli_get(job, "surplus_id")) /* `env resize` asks about these guests */
-        return err;
+    if (err == CLI_FAILED && cli_job_needs_yes(c, a, job, confirmed_in(p)))
+        return err; /* `env resize` asks for it */
     if (cli_ended(c, err) && lacks_a_host(job))
         mention_sleepers(c->path);
     return err;

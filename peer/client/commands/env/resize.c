@@ -16,22 +16,23 @@ static int resize(struct cli_client *c, const struct args *a, uint64_t guests,
 
 static int do_resize(struct cli_client *c, struct args *a)
 {
-    char surplus_id[CLI_TEXT_MAX];
+    char surplus_id[CLI_TEXT_MAX] = "";
     msgpack_object job;
     uint64_t guests = 0;
     if (!cli_number("the number of guests", a->arg[1], 0, 64, &guests))
         return CLI_USAGE;
 
-    int err = resize(c, a, guests, "", &job);
-    while (err && cli_get_text(&job, "surplus_id", surplus_id, sizeof surplus_id)) {
+    int err = resize(c, a, guests, surplus_id, &job);
+    while (err && cli_job_needs_yes(c, a, &job, surplus_id)) {
+        if (surplus_id[0])
+            fprintf(stderr, "Nothing is deleted yet, since the guests have changed meanwhile.\n");
+        (void)cli_get_text(&job, "surplus_id", surplus_id, sizeof surplus_id);
+
         err = cli_confirm(a, "this deletes %s, with all disks and snapshots",
                           cli_text(&job, "surplus"));
         if (err)
             break;
-
         err = resize(c, a, guests, surplus_id, &job);
-        if (err && cli_get(&job, "surplus_id"))
-            fprintf(stderr, "Nothing is deleted yet, since the guests have changed meanwhile.\n");
     }
 
     if (!err)

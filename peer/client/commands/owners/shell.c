@@ -204,12 +204,14 @@ static int resize(struct shell *s, const char *confirmed)
                                  P_FLAG("force", l->yes || l->force || confirmed[0]),
                                  P_TEXT_IF(confirmed[0], "surplus_id", confirmed)));
 
-    if (!err || !cli_get_text(&s->answer, "surplus_id", surplus_id, sizeof surplus_id)) {
+    const struct args given = {.yes = l->yes, .force = l->force};
+    if (!err || !cli_job_needs_yes(s->c, &given, &s->answer, confirmed)) {
         snprintf(outcome, sizeof outcome, "has %u node%s", l->guests, l->guests == 1 ? "" : "s");
         return conclude(s, err, outcome);
     }
     if (confirmed[0])
         fprintf(stderr, "Nothing is deleted yet, since the nodes have changed meanwhile.\n");
+    (void)cli_get_text(&s->answer, "surplus_id", surplus_id, sizeof surplus_id);
     err = confirm(s, "all data", cli_text(&s->answer, "surplus"));
     return err ? err : resize(s, surplus_id);
 }
