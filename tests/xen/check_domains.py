@@ -310,6 +310,41 @@ def given_away():
     return {"said": said_so[0]}
 
 
+def cpu_seconds(host, names):
+    """What each of these domains gets in 30 s."""
+    lines = [line.split() for line in host.sh("xl list; sleep 30; xl list").splitlines()]
+    totals = [[float(words[-1]) for words in lines if words[0] == name] for name in names]
+    return [round(after - before, 1) for before, after in totals]
+
+
+@fact
+@facts.follows(None)
+def gives_way():
+    """a busy visitor with high shares and weight has the idle CPU, and leaves it to the lender's own busy guest"""
+    def bridge(host, env):
+        return wait_for("its bridge", lambda: host.json(f"env show {env}").get("bridge"), 60)
+
+    h3.calm = h4.calm = False  # With the lab's slow timers, every weight gets the same.
+    starts()
+    h1.violin("env create greedy --shares 1000 --allow venus")
+    h1.create("hog", bridge(h1, "greedy"), "00:16:3e:81:00:01", MEMORY, MEMORY, "burn=1", weight=1000)
+    wait_for("it may move", lambda: (guest(h1, "hog") or {}).get("movable"), 240)
+    wait_for("it has moved", lambda: h1.violin("env move greedy venus", check=False, timeout=1500) is not None and
+             not copies(mars, "hog"), 1800, 20)
+    lender = next(h for h in venus if state_of(h, "hog"))
+    lender.sh("xl sched-credit2 -d Domain-0 -w 256")  # the default; a heavier dom0 shortens the others' turns
+    (alone,) = cpu_seconds(lender, ["hog@mars"])
+
+    lender.violin("env create own")
+    lender.create("job", bridge(lender, "own"), "00:16:3e:81:00:02", MEMORY, MEMORY, "burn=1")
+    wait_for("it has booted", lambda: reported(lender, "job"), 600)
+    own, visitor = cpu_seconds(lender, ["job", "hog@mars"])
+    weight = guest(lender, "hog")["weight"]
+    lender.sh("xl destroy job; xl destroy hog@mars")
+    assert own + visitor <= 1.1 * own and alone > 5 * visitor, (own, visitor, alone)
+    return {"alone_s": alone, "own_s": own, "visitor_s": visitor, "visitor_weight": weight}
+
+
 def main():
     take(XenLab(sys.argv[1], 4, "domains"))
     failed = facts.run(lab, "domains.json", sys.argv[2:])
