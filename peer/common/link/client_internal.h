@@ -8,8 +8,10 @@
 #include "peer/common/link/request.h"
 #include "peer/common/link/wire.h"
 
-/* Calls that may wait for their turn: several for each guest and disk of a full host. */
-#define CALLS_WAITING_MAX (8 * (HV_GUESTS_MAX + DISKS_MAX))
+#define CALLS_WAITING_MAX 16384 /* calls that may wait for their turn */
+_Static_assert(CALLS_WAITING_MAX >= 8 * (HV_GUESTS_MAX + DISKS_MAX),
+               "each guest and disk of a full host may have several calls");
+
 /* The agent's loop may stand still for ten minutes while it builds a very large guest. Ticks are
  * counted instead of time, so that the daemon's own stalls aren't blamed on the agent. */
 #define CALLS_TICK_MS  10000
