@@ -401,6 +401,18 @@ STAND_IN(const char *, agent_client_trouble, const struct agent_client *c)
     return "";
 }
 
+STAND_IN(bool, agent_client_has_backlog, const struct agent_client *c)
+{
+    (void)c;
+    return false;
+}
+
+STAND_IN(bool, agent_client_is_late, const struct agent_client *c)
+{
+    (void)c;
+    return false;
+}
+
 STAND_IN(void, agent_client_on_tap, struct agent_client *c, agent_on_tap *on_tap, void *arg)
 {
     (void)c, (void)on_tap, (void)arg;
