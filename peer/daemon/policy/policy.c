@@ -126,11 +126,6 @@ void policy_mode(struct daemon *d)
 
 /* ---- the snapshot ---- */
 
-static bool is_foreign(const struct daemon *d, const struct env *e)
-{
-    return strcmp(e->def.home, d->me.cert.domain) != 0;
-}
-
 static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_guest *g,
                       const struct env *e)
 {
@@ -171,7 +166,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     if (p->has_standby && survive_find(d->survive, &g->uuid, &protection))
         p->swaps_with = protection.swaps_with;
     p->extra_kb = g->extra_kb;
-    p->hosts_own = is_foreign(d, e) && !visitor_env(d, &g->uuid);
+    p->hosts_own = envs_is_foreign(d, e) && !visitor_env(d, &g->uuid);
     p->pause_s = host_standstill_of(d, g);
     p->max_pause = p->pause_s > 0 ? envs_standstill_limit(d, g) : 0;
     const struct host_pin *pin = host_pinned(d, &g->uuid, g->name);
@@ -206,7 +201,7 @@ static struct policy_env one_env(struct daemon *d, const struct env *e)
     struct policy_env out = {.id = e->def.id,
                              .shares = e->def.shares,
                              .priority = e->priority,
-                             .foreign = is_foreign(d, e),
+                             .foreign = envs_is_foreign(d, e),
                              .home_part = home ? home->trust.limits.cpu_share_pct / 100.0 : 0};
 
     federation_domain_key(&out.home, e->def.home);
