@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """bench_boot.py: what it costs a host to start all its guests after a power cut. Each guest has one disk.
 The processes are real, and the hypervisor is simulated. GUESTS (a list), HOSTS and RUNS change the figures."""
-import glob
 import os
 import sys
 import time
@@ -9,7 +8,7 @@ import time
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [here, os.path.join(os.path.dirname(here), "net")]
 from lab import Lab, call, wait_for  # noqa: E402
-from mortal import kill, running_on  # noqa: E402
+from mortal import cut_power, running_on  # noqa: E402
 from report import Report  # noqa: E402
 
 SIZES = [int(n) for n in os.environ.get("GUESTS", "100 1000").split()]
@@ -41,13 +40,6 @@ def make_guests(lab, host, count):
     for first in range(0, count, OF_ONE_ENV):
         host.order("env", "create", f"e{first}", "--guests", str(min(OF_ONE_ENV, count - first)),
                    "--kernel", "vmlinuz", "--memory", "64", "--copy", "root:1M")
-
-
-def cut_power(host):
-    kill(host)
-    for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
-        for path in glob.glob(f"{host.dir}/sim/{pattern}"):
-            os.unlink(path)
 
 
 def boot(host, count):

@@ -58,6 +58,13 @@ def kill(*hosts):
     wait_for("the killed processes have ended", lambda: all(map(has_ended, pids)))
 
 
+def cut_power(h):
+    kill(h)
+    for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
+        for path in glob.glob(f"{h.dir}/sim/{pattern}"):
+            os.unlink(path)
+
+
 def stays(what, state, seconds):
     for _ in range(2 * seconds):
         assert state(), what

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """A detached disk outlives its guest, also after a migration, a failover, a restart or a restore."""
-import glob
 import os
 import signal
 import socket
@@ -10,7 +9,7 @@ from pathlib import Path
 
 from harness import main, needs, part, test
 from lab import Lab, call, wait_for
-from mortal import guests_of, kill, running_on, signal_all
+from mortal import cut_power, guests_of, kill, running_on, signal_all
 
 lab = Lab(hosts=3, cpus=16, memory=4096, settings={"protect-tenure": 8, "settle-time": 0})
 lab.form()
@@ -97,13 +96,6 @@ def protect(env):
     create(env)
     order(h1, f"env protect {env} --disks")
     return standby_of(env)
-
-
-def cut_power(h):
-    kill(h)
-    for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
-        for path in glob.glob(f"{h.dir}/sim/{pattern}"):
-            os.unlink(path)
 
 
 def start_on(standby, guest):

@@ -1,7 +1,7 @@
 """Cases in which a domain needs the CPUs that it has lent. host1 to host3 are at home, and host4 and host5 are away."""
 from observe import domains_on
 from plan import PLAN
-from scripts import SMALL, case, crash, host_of, hosts_of, must
+from scripts import SMALL, case, crash, host_of, move_abroad, must
 from stage import call, clock, wait_for
 
 SLOWEST = 1.1  # times as long as alone
@@ -50,9 +50,7 @@ def is_at_home(world, guest):
 def a_visitor_gives_way_and_is_recalled_to_a_full_home(world):
     """Neither its shares nor the lender's restart help it. At home it has its configured weight again."""
     clerk = world.home[0]
-    must(world, clerk, f"env create e --guests 1 --vcpus 2 --shares 1000 {SMALL} --allow away")
-    wait_for("the other domain knows it", lambda: all(hosts_of(host, "e") for host in world.away))
-    must(world, clerk, "env move e away")
+    move_abroad(world, "e", "--vcpus 2 --shares 1000")
     lender = host_of(world, "e-1")
     make_busy(world, "e-1")
     fill(world, [lender, *world.home])
@@ -71,9 +69,7 @@ def a_visitor_gives_way_and_is_recalled_to_a_full_home(world):
 def a_visitor_that_starts_on_a_paused_host_gives_way(world):
     """Its low weight is no reason for a warning, either."""
     clerk = world.home[0]
-    must(world, clerk, f"env create e --guests 1 --vcpus 2 --weight 65535 {SMALL} --allow away")
-    wait_for("the other domain knows it", lambda: all(hosts_of(host, "e") for host in world.away))
-    must(world, clerk, "env move e away")
+    move_abroad(world, "e", "--vcpus 2 --weight 65535")
     lender = host_of(world, "e-1")
     fill(world, [lender])
     clock.sleep(120)

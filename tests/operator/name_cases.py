@@ -44,6 +44,7 @@ def a_visitor_and_its_disk_need_their_domain(world):
         assert "e-1@home" in must(world, clerk, "guest show e-1").output
         assert "e-1@home" in must(world, clerk, "explain e-1").output
         assert "e-1@home" in must(world, clerk, "guests --all").output
+    refused(world, host, "env move e third", "e@home")
     refused(world, other, f"--host {host.name} guest stop e-1 --force", "e-1@home")
     assert not ended(world, Command(host, "disk attach payroll e-1")).ok
     (_, after) = guests_named(world, "e-1")["home"]

@@ -89,7 +89,7 @@ def answer_lost(world, clerk, words, logged):
     world.lab.cut(pairs, False)
 
 
-def move_abroad(world, env):
-    must(world, world.home[0], f"env create {env} --guests 1 {SMALL} --allow away")
+def move_abroad(world, env, options=""):
+    must(world, world.home[0], f"env create {env} --guests 1 {SMALL} --allow away {options}")
     wait_for("the other domain knows it", lambda: all(hosts_of(host, env) for host in world.away))
     must(world, world.home[0], f"env move {env} away")
