@@ -318,8 +318,7 @@ void agent_calls_end(struct agent_client *c, int err, const char *text)
     VI_ASSERT(c->n_requests == 0);
 }
 
-/* As long as the agent answers others, only a list can be late. Hashing an image may take longer.
- */
+/* While the agent answers others, only a list is given up. An image's hash may take longer. */
 static bool is_overdue(const struct agent_client *c, const struct request *r, bool is_sent)
 {
     bool is_old = c->ticks - r->since > PATIENCE_TICKS;

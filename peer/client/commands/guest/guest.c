@@ -284,8 +284,8 @@ const struct cli_command cli_guest_commands[] = {
      .args = "GUEST",
      .what = "Remove a guest that is off, and its disks.",
      .text = "The disks that Violin has made with a node are removed. Other disks stay unless you "
-             "give `--disks`, and are named. The "
-             "command asks at a terminal, and needs `--yes` elsewhere.",
+             "give `--disks`, and are named. The command asks at a terminal, and needs `--yes` "
+             "elsewhere.",
      .options = cli_guest_remove_options,
      .ask = cli_guest_remove},
     {.name = "guest forget",
