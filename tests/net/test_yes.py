@@ -73,8 +73,8 @@ OF_OWNERS = {
     "resize 1": "lab-2"}
 OF_PROTECTION = {
     "disk verify db-1-xvda --repair standby": "overwrites the standby copy",
-    "env rehearse db {owner}": "lose their memory",
-    "env unprotect db --force": "may run twice"}
+    "env rehearse db {owner}": "lose their memory"}
+OF_WITNESSES = {"env unprotect db --force": "may run twice"}
 OF_REPLICAS = {
     "guest points shop-1 --remove {point}": "the point",
     "env replicate shop --keep 2": "of shop-2",
@@ -86,7 +86,7 @@ OF_GIVING_UP = {"handover resolve {id} give-up": "destroys this host's copy"}
 OF_LOST_DISK = {"disk revive data": "lacks all writes"}
 OF_SHARED_DISK = {"guest start db": "host2 doesn't answer"}
 NEED_YES = [*OF_GUESTS, *OF_PROTECTION, *OF_REPLICAS, *OF_RECOVERY, *OF_KEEPING, *OF_GIVING_UP, *OF_LOST_DISK,
-            *OF_SHARED_DISK]
+            *OF_WITNESSES, *OF_SHARED_DISK]
 
 
 # ---- what must not change
@@ -377,6 +377,11 @@ def protected_guests():
         with lost_site.disk(standby, "db-1-xvda").open("r+b") as damaged:  # Violin would notice its closing.
             os.pwrite(damaged.fileno(), os.urandom(4096), 0)
             need_yes(lab, of_operator(lab.hosts[0]), OF_PROTECTION, owner=owner.name)
+
+        # The former host would refuse while it hasn't heard of the rehearsal's failover.
+        wait_for("the standby runs it", lambda: lab.where("db-1") == [standby], 120)
+        do(standby, "env protect db --disks --wait")
+        need_yes(lab, of_operator(standby), OF_WITNESSES)
 
 
 @test
