@@ -160,6 +160,28 @@ def a_guest_of_xl_keeps_its_disk():
 
 
 @test
+def an_address_stays_with_its_network():
+    def macs(*vifs):
+        vifs = [v if "=" in v else f"bridge={v}" for v in vifs]
+        apply(file_of("wall", disks=(), more=f"vif = {vifs}"), "--off")
+        return [i["mac"] for i in h1.json("guest", "show", "wall")["found"][0]["interfaces"]]
+
+    for env in "dmz", "back", "new":
+        h1.order("env", "create", env)
+    office, dmz, back, second = macs("xenbr0", "dmz", "back", "back")
+    assert macs("xenbr0", "back", "dmz", "back") == [office, back, dmz, second]
+    assert macs("xenbr0", "back", "back") == [office, back, second]
+    assert macs("xenbr0", "back", f"bridge=back,mac={back}") == [office, second, back]
+
+    kept, inserted, pushed = macs("xenbr0", "dmz", "back")
+    assert (kept, pushed) == (office, second)
+    assert inserted not in (office, back, second)
+    assert macs("xenbr0", "new", "back")[1] not in (office, inserted, pushed)
+    assert macs("back") == macs("dmz") == [pushed]
+    h1.order("guest", "remove", "wall", "--yes")
+
+
+@test
 @needs()
 def mistakes_change_nothing():
     good = [write(f"g{i}.cfg", f"name = 'g{i}'\nmemory = 64\nkernel = '{write('k', 'k')}'\nvif = ['bridge=office']\n")

@@ -268,17 +268,25 @@ static bool resolve_bridge(struct draft *t, unsigned i)
                         name, name);
 }
 
-/* An interface without `mac` keeps the address that it had. */
+/* An interface without `mac` gets an address that the guest had on that network. The guest may
+ * configure its interfaces by address, so none passes to another network. Only a guest's single
+ * interface can't be mistaken for another, and keeps its address wherever it is plugged in. */
 static void choose_mac(struct draft *t, unsigned i)
 {
     struct hv_description *g = &t->next.is;
+    bool is_single = g->n_vifs == 1 && t->was.n_vifs == 1;
 
     if (!vi_all_zeros(g->vifs[i].mac, sizeof g->vifs[i].mac))
         return;
-    if (i < t->was.n_vifs && !guest_has_mac(g, t->was.vifs[i].mac))
-        memcpy(g->vifs[i].mac, t->was.vifs[i].mac, sizeof g->vifs[i].mac);
-    else
-        edits_random_mac(t->d, g->vifs[i].mac);
+    for (unsigned k = 0; k < t->was.n_vifs; k++) {
+        bool has_same_network = vi_id_equal(&t->was.vifs[k].environment, &g->vifs[i].environment);
+
+        if ((is_single || has_same_network) && !guest_has_mac(g, t->was.vifs[k].mac)) {
+            memcpy(g->vifs[i].mac, t->was.vifs[k].mac, sizeof g->vifs[i].mac);
+            return;
+        }
+    }
+    edits_random_mac(t->d, g->vifs[i].mac);
 }
 
 static bool joins_environments(const struct hv_description *g)

@@ -376,7 +376,7 @@ const struct cli_command cli_guest_apply_commands[] = {
              "--file`, but not while a host doesn't answer. Otherwise the file is its whole new "
              "configuration, as with `violin guest edit`.\n"
              "A path keeps meaning the same disk or image after the guest has migrated. An "
-             "interface without `mac` keeps its address.\n"
+             "interface without `mac` keeps the address that the guest has on that network.\n"
              "No disk is deleted, and no guest is restarted or removed. The command says which "
              "guests have changes that wait for a start.\n"
              "If a file lacks one of its guest's writable disks, the command first asks at a "
