@@ -45,13 +45,13 @@ def prepare():
         threading.Thread(target=start_once_it_has_joined, args=[h], daemon=True).start()
 
 
-def play(*options):
+def play(*options, status=0):
     """Returns its output, and what it says has changed: tasks, and their files."""
     r = run("ansible-playbook", "-i", "inventory.ini", "site.yml", "--skip-tags", "service", *options, cwd=example,
             check=False, timeout=600, env={**os.environ, "LC_ALL": "C.UTF-8", "ANSIBLE_HOME": f"{lab.dir}/ansible",
                                            "ANSIBLE_REMOTE_TMP": f"{lab.dir}/ansible/remote",
                                            "ANSIBLE_PIPELINING": "1"})
-    assert r.returncode == 0, r.stdout + r.stderr
+    assert r.returncode == status, r.stdout + r.stderr
 
     changed = set()
     for task in r.stdout.split("TASK [")[1:]:
@@ -71,6 +71,13 @@ def configurations():
 
 def host_of(guest):
     return wait_for(f"{guest} runs", lambda: [h for h in lab.hosts if h.proc and guest in running_on(h)], 240)[0]
+
+
+@test
+def a_part_of_the_hosts_creates_no_domain():
+    for options in [], ["--check"]:
+        assert "host1, host2 may be" in play("--limit", "host3", *options, status=2)[0]
+    assert not Path(h3.dir, "state/cert").exists()
 
 
 @test

@@ -39,6 +39,16 @@
         path: "{{ (settings.stdout | from_json)['state-dir'] }}/cert"
       register: certificate
 
+    # Ansible leaves out hosts that are beyond `--limit`, are unreachable or have failed.
+    - name: Refuse to create a domain that another host may have
+      ansible.builtin.fail:
+        msg: >-
+          No host of this run is a member, but {{ unasked | join(', ') }} may be. Run the playbook on all hosts,
+          or add a member to `--limit`.
+      vars:
+        unasked: "{{ groups['xen'] | difference(ansible_play_hosts) | sort }}"
+      when: not members and unasked | length > 0
+
     - name: End a check here if a host would join, since it can't be asked yet
       ansible.builtin.meta: end_play
       when: ansible_check_mode and members != ansible_play_hosts
