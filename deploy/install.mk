@@ -35,7 +35,7 @@ install: $(BUILD)/violin $(BUILD)/rounds.so
 	$(BUILD)/violin manual fish-completion | install -D -m 644 /dev/stdin $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/violin.fish
 	install -D -m 644 README.md $(DESTDIR)$(PREFIX)/share/doc/violin/README.md
 	install -D -m 755 deploy/guest/violin-report $(DESTDIR)$(PREFIX)/share/violin/guest/violin-report
-	install -m 644 deploy/guest/violin-report.service deploy/guest/violin-freeze.service deploy/guest/violin-report.openrc deploy/guest/README.md $(DESTDIR)$(PREFIX)/share/violin/guest
+	install -m 644 deploy/guest/violin-report.service deploy/guest/violin-freeze.service deploy/guest/violin-report.openrc deploy/guest/violin-freeze.openrc deploy/guest/README.md $(DESTDIR)$(PREFIX)/share/violin/guest
 	install -d $(DESTDIR)/etc/violin/hooks.d
 	install -D -m 755 deploy/examples/hooks/mail-lost-host $(DESTDIR)$(PREFIX)/share/violin/examples/hooks/mail-lost-host
 	install -d $(DESTDIR)$(PREFIX)/share/violin/examples/cluster

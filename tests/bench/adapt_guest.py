@@ -23,7 +23,7 @@ UNIT = os.path.join(os.path.dirname(__file__), "..", "..", "deploy", "guest", "v
 PREPARE = ("set -e; modprobe -a virtio_balloon virtio_console; mkdir -p /dev/xen; "
            "until [ -e /dev/vport* ]; do sleep .1; done; ln -s /dev/vport* /dev/xen/xenbus")
 WITHOUT_SYSTEMD = ("set -e; mkdir -p /dev/shm; mount -t tmpfs shm /dev/shm; ln -sfn /proc/self/fd /dev/fd; "
-                   "install /dev/vdb /violin-report; /violin-report >/dev/console 2>&1 &")
+                   "install /dev/vdb /violin-report; /violin-report --overcommit >/dev/console 2>&1 &")
 
 
 def connect(path):
@@ -79,6 +79,7 @@ class Guest:
         with open(UNIT, "rb") as f:
             unit = base64.b64encode(f.read().replace(b"ConditionVirtualization=xen\n", b"")).decode()
         self.do(f"echo {unit} | base64 -d >/etc/systemd/system/violin-report.service; "
+                "mkdir -p /etc/default; echo OPTIONS=--overcommit >/etc/default/violin-report; "
                 "install -D /dev/vdb /usr/local/share/violin/guest/violin-report; systemctl start violin-report")
 
     def gap(self):

@@ -41,7 +41,8 @@ def available_mib():
 
 
 class Agent:
-    def __init__(self, *options):
+    def __init__(self, *options, overcommit=True):
+        options += ("--overcommit",) * overcommit
         self.offer, self.report, self.reports = OFFER, {}, 0
         self.store, self.device = pty.openpty()
         tty.setraw(self.device)
@@ -118,6 +119,14 @@ def holds_what_grows():
         assert agent.report["holds"] and agent.report["held_ms"] and not agent.report["limit_kb"]
         assert "/service/" not in LOG.read_text() and "restored /sys/fs/cgroup/two/memory.high" in LOG.read_text()
         assert value(OVERCOMMIT) == "1", "a running program may need it to fork"
+
+
+@test
+def overcommit_only_on_request():
+    """by default, a program is refused an allocation as it is without the agent"""
+    with Agent(overcommit=False):
+        assert value(OVERCOMMIT) == "0"
+        assert b"Cannot allocate memory" in subprocess.run([sys.executable, "-c", FILLS], capture_output=True).stderr
 
 
 @test

@@ -3,6 +3,7 @@
 its own, which migrates with it, and an image that names other files is refused. tests/xen/check_cloud.py boots one."""
 import glob
 import os
+import re
 import shutil
 
 from harness import main, test
@@ -86,9 +87,19 @@ def each_guest_has_the_disk_and_its_own_seed():
         assert bytes_of(ROOT + "/deploy/guest/violin-report").decode() in seed["vendor-data"]
         assert guest["max_mib"] == 1024, guest
 
-    installs = seed["vendor-data"].partition("if [ -d /run/systemd")[0].replace("/usr/lib/", f"{lab.dir}/lib/")
+    def installs(*folders):
+        """In a guest that has these folders, and whose init only says what it is told."""
+        script = re.sub(r"(?<=[\s>])(/etc|/usr|(?=/run))/", lab.dir + "/", seed["vendor-data"])
+        for folder in "bin", *folders:
+            os.makedirs(f"{lab.dir}/{folder}", exist_ok=True)
+        for tool in "systemctl", "rc-update", "rc-service":
+            os.chmod(file(f"bin/{tool}", f'#!/bin/sh\necho {tool} "$@"\n'), 0o755)
+        return run("sh", "-e", input=script, env={"PATH": f"{lab.dir}/bin:{os.environ['PATH']}"}).stdout
+
     hosts = file("hosts", "")
-    run("sh", "-e", input=installs.replace("/usr/local/", f"{lab.dir}/local/").replace(" /etc/", f" {lab.dir}/"))
+    assert "rc-update add violin-freeze\nrc-service violin-freeze start\n" in installs("init.d")
+    assert "enable --now --no-block violin-report violin-freeze\n" in installs("run/systemd/system", "systemd/system")
+    assert installs("lib/violin-guest/violin-report") == "systemctl enable --now --no-block violin-freeze\n"
     assert bytes_of(hosts).decode().split("\n")[1:-1] == [f"10.9.0.{10 + n} web-{n}" for n in range(1, 65)]
     assert bytes_of(lab.dir + "/local/share/violin/guest/violin-report").startswith(b"\x7fELF")
     assert not glob.glob(lab.dir + "/**/seed-*", recursive=True)

@@ -81,7 +81,7 @@ def is_guest(ssh, number):
     assert "via 10.9.0.2 " in ssh("ip route show default")
     assert "cloud-amd64" in ssh("uname -r")
     assert int(ssh("df --output=size -BM / | tr -cd 0-9")) > 1900, "its file system hasn't grown"
-    assert ssh("systemctl is-enabled violin-report") == "enabled"
+    assert ssh("systemctl is-enabled violin-report violin-freeze").split() == ["enabled"] * 2
     assert ssh("cat /var/tmp/first-boots") == "once"
 
 
@@ -211,7 +211,7 @@ def a_clone_from_before_the_first_boot_is_set_up():
         assert ssh("hostname") == "early"
         assert ssh("cat /etc/motd") == "Grüße"
         assert ssh("cat /var/tmp/first-boots") == "once"
-        assert ssh("systemctl is-enabled violin-report") == "enabled"
+        assert ssh("systemctl is-enabled violin-report violin-freeze").split() == ["enabled"] * 2
 
 
 main()

@@ -13,7 +13,9 @@ static const char usage[] =
     "\n"
     "  --hold=WHAT      what waits while memory arrives: `cgroups` that grow (the default),\n"
     "                   the whole `guest`, or `none`\n"
-    "  --no-overcommit  leave vm.overcommit_memory alone, and mark or kill no process\n"
+    "  --overcommit     allow one allocation beyond the present memory, and kill a process\n"
+    "                   that fills one beyond the guest's maximum\n"
+    "  --no-overcommit  leave vm.overcommit_memory alone (the default)\n"
     "  --no-hotplug     don't bring hotplugged memory online\n"
     "  --no-priority    don't raise the priority of the agent and of the balloon's threads\n"
     "  --report-only    change nothing in the guest\n"
@@ -29,6 +31,7 @@ static const char usage[] =
 enum {
     HELP = 'h',
     HOLD = 256,
+    ALLOW_OVERCOMMIT,
     NO_OVERCOMMIT,
     NO_HOTPLUG,
     NO_PRIORITY,
@@ -41,6 +44,7 @@ enum {
 static const struct option known[] = {
     {"help", no_argument, NULL, HELP},
     {"hold", required_argument, NULL, HOLD},
+    {"overcommit", no_argument, NULL, ALLOW_OVERCOMMIT},
     {"no-overcommit", no_argument, NULL, NO_OVERCOMMIT},
     {"no-hotplug", no_argument, NULL, NO_HOTPLUG},
     {"no-priority", no_argument, NULL, NO_PRIORITY},
@@ -83,14 +87,14 @@ static vi_time parse_period(const char *word)
 
 struct options options_parse(int argc, char **argv)
 {
-    struct options o = {
-        .hold = HOLD_CGROUPS, .overcommit = true, .hotplug = true, .priority = true};
+    struct options o = {.hold = HOLD_CGROUPS, .hotplug = true, .priority = true};
     bool only_reports = false;
 
     for (int option; (option = getopt_long(argc, argv, "h", known, NULL)) != -1;) {
         switch (option) {
         case HELP: fputs(usage, stdout); exit(0);
         case HOLD: o.hold = parse_hold(optarg); break;
+        case ALLOW_OVERCOMMIT: o.overcommit = true; break;
         case NO_OVERCOMMIT: o.overcommit = false; break;
         case NO_HOTPLUG: o.hotplug = false; break;
         case NO_PRIORITY: o.priority = false; break;

@@ -1,6 +1,7 @@
 /* By default Linux refuses an allocation that is larger than its present memory, and the guest
- * would never get to grow for it. So while the guest may grow, vm.overcommit_memory is 1, unless
- * the administrator has chosen a value. oversized.c deals with what Linux then fails to refuse. */
+ * would never get to grow for it. So with `--overcommit`, vm.overcommit_memory is 1 while the
+ * guest may grow, unless the administrator has chosen a value. oversized.c deals with what Linux
+ * then fails to refuse. */
 #include <dirent.h>
 #include <fnmatch.h>
 #include <limits.h>
