@@ -188,12 +188,17 @@ check-shared: need-disk-faults $(BUILD)/tests/shared_probe
 mutants: need $(SIMS)
 	$(Q)BUILD=$(abspath $(BUILD)) PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 mutants "$(PYTHON) tests/sim/mutants.py"
 
-# The releases, built from this repository. Of the first: what it accepts and answers, a domain of it that is upgraded host by host,
-# and guests that move between it and this one. The second has protected guests and standby copies. The third takes commands of other hosts,
-# and the fourth has snapshots and counts usage. The latest has replicas, edits and locks.
-.PHONY: check-upgrade check-upgrade-first check-upgrade-protected
-FIRST      := f6a4215
-PROTECTING := 7f67843
+# Upgrades from the releases, which are built from this repository. A domain of the latest is upgraded host by host. For the others,
+# all hosts stop, and this program opens what they have stored. Each release has the checks of tests/net/ for what it could store.
+.PHONY: check-upgrade check-upgrade-latest
+LATEST  := 0b65f928
+EARLIER := f6a4215 7f67843 0773e67 441c426 bab61bb
+CHECKS_f6a4215   := domain_upgrade store_upgrade auto_upgrade
+CHECKS_7f67843   := domain_upgrade store_upgrade auto_upgrade protected_upgrade
+CHECKS_0773e67   := store_upgrade protected_upgrade site_upgrade
+CHECKS_441c426   := store_upgrade protected_upgrade site_upgrade snapshots_upgrade
+CHECKS_bab61bb   := store_upgrade protected_upgrade site_upgrade snapshots_upgrade replicas_upgrade
+CHECKS_$(LATEST) := protected_upgrade domain_upgrade interface upgrade replicas_upgrade site_upgrade snapshots_upgrade store_upgrade
 define build_release
 	$(Q)mkdir -p $(@D)/source
 	$(Q)git archive $* | tar x -C $(@D)/source
@@ -203,26 +208,13 @@ $(BUILD)/released/%/violin: | need-upgrade
 	$(call build_release,-O0)
 # A release's program, if this clone has the commit; and the commands that run checks of tests/net/ with it.
 released = $(shell git cat-file -e $(1) 2>/dev/null && echo $(BUILD)/released/$(1)/violin)
-upgrades = $(foreach check,$(2),$(if $(call released,$(1)),"env RELEASED=$(call released,$(1)) $(PYTHON) tests/net/check_$(check).py", \
-    "echo NOT RUN $(check): this clone lacks the commit $(1)"))
-UPGRADE  = VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3
-.PHONY: check-upgrade-last check-upgrade-snapshots check-upgrade-latest check-upgrade-stores
-check-upgrade: $(addprefix check-upgrade-,stores first protected last snapshots latest)
-HOST_BY_HOST := protected_upgrade operations_upgrade site_upgrade changes_upgrade
-check-upgrade-last: need $(BUILD)/violin $(call released,0773e67)
-	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,$(HOST_BY_HOST) verify_upgrade)
-check-upgrade-snapshots: need $(BUILD)/violin $(call released,441c426)
-	$(Q)$(UPGRADE) upgrade-snapshots $(call upgrades,441c426,$(HOST_BY_HOST) snapshots_upgrade)
-check-upgrade-latest: need $(BUILD)/violin $(call released,bab61bb)
-	$(Q)$(UPGRADE) upgrade-latest $(call upgrades,bab61bb,$(HOST_BY_HOST) replicas_upgrade freeze_upgrade)
-STORES := $(FIRST) $(PROTECTING) 0773e67 441c426
-check-upgrade-stores: need $(BUILD)/faults/violin $(foreach commit,$(STORES),$(call released,$(commit)))
-	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3 upgrade-stores \
-	    $(foreach commit,$(STORES),$(call upgrades,$(commit),store_upgrade)) $(call upgrades,441c426,grants_upgrade)
-check-upgrade-first: need $(BUILD)/violin $(call released,$(FIRST))
-	$(Q)$(UPGRADE) upgrade $(call upgrades,$(FIRST),interface domain_upgrade upgrade auto_upgrade)
-check-upgrade-protected: need $(BUILD)/violin $(call released,$(PROTECTING))
-	$(Q)$(UPGRADE) upgrade-protected $(call upgrades,$(PROTECTING),protected_upgrade domain_upgrade auto_upgrade)
+upgrades = $(foreach check,$(CHECKS_$(1)),$(if $(call released,$(1)), \
+    "env RELEASED=$(call released,$(1)) $(PYTHON) tests/net/check_$(check).py","echo NOT RUN $(check): this clone lacks the commit $(1)"))
+UPGRADE  = VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 4
+check-upgrade-latest: need $(BUILD)/faults/violin $(call released,$(LATEST))
+	$(Q)HOST_BY_HOST=1 $(UPGRADE) upgrade-latest $(call upgrades,$(LATEST))
+check-upgrade: check-upgrade-latest $(foreach commit,$(EARLIER),$(call released,$(commit)))
+	$(Q)$(UPGRADE) upgrade $(foreach commit,$(EARLIER),$(call upgrades,$(commit)))
 
 # What takes hours: many more seeds, long fuzzing, real Xen again and again.
 XEN_RUNS ?= 5

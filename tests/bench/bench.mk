@@ -19,7 +19,7 @@ bench-tunnels: export LOAD := $(abspath $(BUILD)/tests/tunnel_load)
 TRACES ?=
 bench-policy: export TRACES := $(TRACES)
 # The release that migrations are compared with, and where the dumps of real guests are kept.
-LAST_RELEASE ?= $(BUILD)/optimised/$(PROTECTING)/violin
+LAST_RELEASE ?= $(BUILD)/optimised/7f67843/violin
 SAMPLES      ?= $(BUILD)/samples
 bench-migrate: need-migrate $(LAST_RELEASE) $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
 bench-migrate: export LAST_RELEASE := $(abspath $(LAST_RELEASE))

@@ -1,22 +1,21 @@
 #!/usr/bin/env python3
-"""A domain that the release before (RELEASED=PROGRAM) made wholly is upgraded host by host while its guests run: all that it
-had is there afterwards, and every answer has the fields that it had."""
-import hashlib, json, os, sys
+"""A domain that a release (RELEASED=PROGRAM) made wholly is upgraded while its guests run: all that it had is there
+afterwards, and every answer has the fields that it had."""
+import hashlib, json, os
 
 from answers import kept, missing
 from harness import main, test
 from lab import Lab, run, wait_for
+from releases import RELEASED, steps, upgrade
 from rivals import rivals
 from traffic import __file__ as traffic
 
-if "RELEASED" not in os.environ:
-    sys.exit("RELEASED=PROGRAM is missing: `make check-upgrade` builds it")
 lab = Lab(hosts=5, memory=4096, settings={"mode": "observe", "settle-time": 0, "evaluation-period": 1})
 h1, h2, h3, gone, mars = lab.hosts
 domain = [h1, h2, h3]
 said = os.path.join(lab.dir, "connection")
 for h in lab.hosts:
-    h.program = os.environ["RELEASED"]
+    h.program = RELEASED
     os.makedirs(os.path.join(h.dir, "images"))
     for name in ("vmlinuz", "root.img"):
         with open(os.path.join(h.dir, "images", name), "wb") as f:
@@ -66,6 +65,7 @@ federate --card
 FLEETING = ("members --why", "events", "trace")  # in memory only, as before: their fields count, not what they tell of
 COUNTERS = (".counters.", ".datapath.counters.")  # only those that aren't 0 are shown
 RELAYED = ["[].members[].doubts[].end_via", "[][].words.via"]  # only there if a third host happened to bring the news
+MEASURED = ["[][].numbers.before_pct"]  # only there if a guest was watched for long enough before it migrated
 BY_KIND = ["[].latest[].numbers.", "[].latest[].words"]  # of a host's last five records, whose kinds change with each event
 questions = [line.split() for line in QUESTIONS.split("\n") if line]
 before, ran = {}, {}
@@ -134,7 +134,7 @@ def running():
 
 
 @test
-def made_by_the_release_before():
+def made_by_the_release():
     """keys, environments, rules, images, disks, history, another domain, and guests that run"""
     h1.violin("init", "--domain", "earth", "--host", h1.name)
     h1.start()
@@ -211,16 +211,17 @@ def answers_are_kept():
     assert len(ran) == 6, ran
 
 
-def upgraded(h, other):
-    """It goes on with what it had; then both releases work together, in both directions."""
+def upgraded(hosts):
+    """They go on with what they had; then the first works together with the next host, in both directions."""
+    h = hosts[0]
+    other = domain[h.n % len(domain)]
+
     def f():
-        h.stop()
-        h.program = lab.program
-        h.start()
+        upgrade(*hosts, *([mars] if hosts == domain else []))
         lab.wait_members(3, domain)
-        new = {x.name for x in domain if x.program == lab.program}
-        wait_for("only the upgraded hosts have a version",
-                 lambda: {m["name"] for m in h.json("members") if "version" in m} == new, 30)
+        versions = {x.name: x.status()["version"] for x in domain}
+        wait_for("it knows each host's version",
+                 lambda: versions.items() <= {m["name"]: m.get("version") for m in h.json("members")}.items(), 30)
         assert running() == ran, running()
         talks()
         writes("mover")
@@ -241,18 +242,18 @@ def upgraded(h, other):
             handovers.append([x for x in source.json("handover", "list") if x["guest"] == name])
             target.sim(f"destroy {name}")
         assert handovers[1] and not missing(handovers[1], handovers[0]), missing(handovers[1], handovers[0])
-    f.__name__ = f"{h.name}_is_upgraded"
+    f.__name__ = "_".join(x.name for x in hosts) + "_upgraded"
     f.__doc__ = f"guests and their connection go on; it works together with {other.name}"
     test(f)
 
 
-for h, other in ((h1, h2), (h2, h3), (h3, h1)):
-    upgraded(h, other)
+for step in steps(domain):
+    upgraded(step)
 
 
 @test
 def weights_are_suggested():
-    """the release suggested them for idle guests, too; now CPU must be short for answers to have such fields"""
+    """the first releases suggested them for idle guests, too; now CPU must be short for answers to have such fields"""
     for h, name in ((h2, "b"), (h1, "a"), (h3, "mover")):
         h.sim(f"load {name} cpu=100")
         with rivals(lab, h, h1):
@@ -281,7 +282,7 @@ def all_is_as_it_was():
                 if before[h][q] == 1 and q.startswith(("explain", "disk show")):
                     now[h][q] = 1
             wrong[q] = missing([before[h][q] for h in domain], [now[h][q] for h in domain],
-                               but=["[]" + c for c in COUNTERS] + RELAYED + BY_KIND)
+                               but=["[]" + c for c in COUNTERS] + RELAYED + MEASURED + BY_KIND)
             for h in domain:
                 if q not in FLEETING:
                     wrong[q] += [f"{h.name}: {w}" for w in kept(before[h][q], now[h][q])]

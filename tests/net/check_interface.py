@@ -1,24 +1,26 @@
 #!/usr/bin/env python3
-"""What the release before (RELEASED=PROGRAM) accepts, this one accepts, too: each command, option, setting and method.
+"""What the latest release (RELEASED=PROGRAM) accepts, this program accepts, too: each command, option, setting and method.
 
-The lists are taken out of the old program: its help, its `config print`, and the table of methods in its sources, which stand
-beside it in `source`. Two hosts then get the same calls, one with each program, and the exit statuses and the fields of the
-answers are compared."""
-import json, os, re, socket, subprocess, sys
+The lists are taken out of the release: its help, its `config print`, and its manual and table of methods, which stand beside it
+in `source`. Two hosts then get the same calls, one with each program, and the exit statuses and the fields of the answers are
+compared. What differs on purpose needs its step in the changelog."""
+import functools, glob, json, os, re, shlex, socket, subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import msgpack
 
 from answers import missing
-from harness import main, test
-from lab import Lab, run, wait_for
+from harness import main, needs, test
+from lab import ROOT, Lab, run, wait_for
+from releases import RELEASED
 from rivals import rivals
+from sshd import make_key
 
-if "RELEASED" not in os.environ:
-    sys.exit("RELEASED=PROGRAM is missing: `make check-upgrade` builds it")
-RELEASED = os.environ["RELEASED"]
+SOURCE = os.path.join(os.path.dirname(RELEASED), "source")
 lab = Lab(hosts=2, memory=4096, settings={"mode": "observe", "settle-time": 0})
 old, new = lab.hosts
 old.program = RELEASED
+KEY = make_key(lab, "ada") + ".pub"
 for h in lab.hosts:
     for d in ("images", "mine"):
         os.makedirs(os.path.join(h.dir, d))
@@ -32,14 +34,16 @@ for h in lab.hosts:
         f.write("a passphrase that is long enough\n")
     with open(os.path.join(h.dir, "web.env"), "w") as f:
         f.write("name = web\nguests = 1\nkernel = vmlinuz\nmemory = 64\n")
+    with open(os.path.join(h.dir, "new.cfg"), "w") as f:
+        f.write('name = "filed"\ntype = "pvh"\nkernel = "%s/images/vmlinuz"\nmemory = 64\nvif = ["bridge=f"]\n' % h.dir)
     with open(h.conf, "a") as f:
         f.write(f'image-dirs = {{ "{h.dir}/images" }}\ndisk-adopt = {{ "{h.dir}/mine" }}\n')
     h.violin("init", "--domain", h.name, "--host", "here")
     h.start()
-    lab.guest(h, "g", memory=256, maxmem=512, used=64)
+    lab.guest(h, "g", bridge=h.json("env", "create", "f")["bridge"], memory=256, maxmem=512, used=64)
 
 # Calls that both hosts get, in this order. DIR is the host's folder, THERE the other host's domain, CARD that domain's card.
-# Each option of the old program's help must stand in one of them.
+# KEY is a public key for ssh. Each command of the release must stand in one of them.
 CALLS = """
 init
 init --domain again --host again
@@ -51,10 +55,13 @@ help
 config
 config check
 config print
+config print --json
+config reload --json
 config nosuch
 peer nosuch
 status
 status --json
+status --check
 status nosuch
 status --nosuch
 members
@@ -66,6 +73,10 @@ reachability --json
 reachability nosuch
 guests
 guests --json
+guests --all --json
+guests --unmanaged --off --json
+selftest nosuch
+web --listen nosuch
 top --times 1 --interval 1
 top --times 1 --json
 top --times 0
@@ -80,12 +91,12 @@ env show e --json
 env show nosuch
 env limit e 10 --json
 env limit e x
-env rule e never g here
-env rule e spread g h --json
-env rule e --json
-env rule e --remove 1 --json
-env rule e --remove 77
-env rule e nosuch g
+env rule f never g here
+env rule f spread g h --json
+env rule f --json
+env rule f --remove 1 --json
+env rule f --remove 77
+env rule f nosuch g
 env priority e 70 --json
 env priority e 101
 env attach e nosuch0
@@ -99,7 +110,31 @@ env jobs --json
 env apply DIR/web.env --check --json
 env apply DIR/web.env --check
 env apply DIR/nosuch
+env show web --print
+env snapshot web one --json
+env snapshots web --json
+env lock web --json
+env unlock web --json
+env migration web --max-pause 1s --packing no --sharing no --json
+env memory web --min-memory 64 --json
+env protection web --json
+env protect web --disks --witnesses 3 --json
+env protection web
+env rehearse web --yes
+env unprotect web --json
+env replicate nosuch --every 1h
+env replicas --json
+env recover nosuch --check
+env grant web --owner ada --ssh-key KEY --max-guests 4 --max-memory 1G --max-vcpus 4 --max-disk 1G --until 30d --json
+owners --json
+owners enable nosuch
+owners disable nosuch
+env ungrant web --json
 env stop web --force --json
+env rollback web one --yes --json
+env snapshot web --remove one --json
+env resize web 3 --json
+env resize web 2 --yes --force --json
 env start web --json
 env remove web
 env remove web --force --json
@@ -129,6 +164,51 @@ disk adopt mine DIR/new.img
 disk remove data
 disk remove data --force --json
 disk remove mine --json
+guest create one --env e --kernel vmlinuz --memory 64 --max-memory 128 --vcpus 1 --disk 1M --append quiet --json
+guest create --file DIR/new.cfg --check --json
+guest apply DIR/new.cfg --off --json
+guest list --json
+guest show one --json
+guest file one --here --json
+guest edit one --print
+guest set one --memory 96 --autostart no --start-order 2 --start-delay 5s --json
+guest add-disk one 1M --name second --json
+disk grow second 2M --json
+disk move second
+disk verify second
+disk revive second --yes
+guest console nosuch
+guest screen one
+guest eject one
+guest reboot one --json
+guest migrate one
+handover cancel one
+guest snapshot one first --json
+guest snapshots one --json
+guest backup one DIR/one.tar --json
+guest restore DIR/one.tar --check --json
+guest clone one twin --json
+guest points one --json
+guest lock one --json
+guest stop one --json
+guest remove one --yes
+guest unlock one --json
+guest rollback one first --yes --json
+guest snapshot one --remove first --json
+guest restore DIR/one.tar --replace --json
+guest rename one uno --json
+guest start uno --here --json
+guest stop uno --force --json
+guest release uno
+guest remove uno --json
+guest forget filed --json
+guest remove twin --disks --yes --json
+operation list --all --json
+operation wait 00000000
+operation cancel 00000000
+usage --by guest --json
+usage --csv
+wake nosuch
 explain g --json
 explain g --on here --json
 explain here --json
@@ -201,6 +281,8 @@ drain nosuch
 drain --wait --deadline x
 undrain --json
 undrain nosuch
+backup DIR/host.backup --passphrase-file DIR/secret
+restore DIR/nosuch --passphrase-file DIR/secret
 authority
 authority rollover --overlap 12h --json
 authority retire --force --json
@@ -209,34 +291,34 @@ authority import DIR/backup --passphrase-file DIR/secret --host again
 authority import DIR/nosuch --passphrase-file DIR/secret
 env remove e --json
 env remove e
+doctor nosuch
+clear --within 10s --json
 """
 ENDLESS = "runs until it is ended"
 COUNTERS = (".counters.", ".datapath.counters.")  # only those that aren't 0 are shown
+BY_KIND = (".records[].numbers.",)  # the hosts' loads decide which kinds there are; check_domain_upgrade.py compares them
 calls = [line.split() for line in CALLS.split("\n") if line]
-COMMANDS = re.findall(r"^  ([a-z]+)\b", run(RELEASED, "--help").stdout.split("On a host:")[1], re.M)
+COMMANDS = re.findall(r"^    '([a-z -]+)'\) args=", run(RELEASED, "manual", "bash-completion").stdout, re.M)
+# The release did these without a question, and the changelog names each.
+NEED_YES_NOW = ("env remove", "image remove", "guest remove", "guest forget", "guest restore --replace", "guest snapshot --remove",
+                "env snapshot --remove", "handover resolve", "revoke")
 
 
-def help_of(*command):
-    return run(RELEASED, "-c", old.conf, *command, "--help").stdout
-
-
-def options_of(command):
-    """Its options as (letter, name), and the verbs after it."""
-    texts = [help_of(command)] + ([help_of(command, "export")] if command == "authority" else [])
-    options = {(m[1] or "", m[2]) for t in texts for m in re.finditer(r"^  (?:-(\w), |    )--([a-z-]+)", t, re.M)}
-    verbs = {m[1] for t in texts for m in re.finditer(rf"violin {command} \[OPTION\.\.\.\]\s+([a-z]+)\b", t)}
-    return {o for o in options if o[1] not in ("help", "usage")}, verbs
+@functools.cache
+def options_of(program, command):
+    """Each as (its letter, its name, how its value follows)."""
+    text = run(program, *command.split(), "--help").stdout
+    return set(re.findall(r"^  (?:-(\w), )?--([a-z-]+)( |\[=|$)", text.partition("\nOptions:\n")[2], re.M))
 
 
 def needs_yes_now(words):
-    """The old program did these without a question, and lacks that option."""
-    return words[:2] == ["image", "remove"] or words[:3] == ["env", "remove", "e"]
+    return any(words[0] == line.split()[0] and set(line.split()) <= set(words) for line in NEED_YES_NOW)
 
 
 def call(host, words):
     """Its exit status and what it prints."""
     there = new if host is old else old
-    values = {"CARD": cards[there], "THERE": there.name}
+    values = {"CARD": cards[there], "THERE": there.name, "KEY": KEY}
     words = [values.get(w, w.replace("DIR/", host.dir + "/")) for w in words]
     if host is new and needs_yes_now(words):
         words.append("--yes")
@@ -254,55 +336,64 @@ cards = {h: h.json("federate", "--card")["card"] for h in lab.hosts}
 
 
 @test
-def each_command_and_option_is_called():
-    """the table below has every command, verb and option of the old program's help"""
-    assert len(COMMANDS) > 30 and {"init", "env", "unfederate"} <= set(COMMANDS), COMMANDS
-    left = [c for c in COMMANDS if c not in [w[0] for w in calls]]
+def each_command_keeps_its_options():
+    """with their letters, and with a value where they took one; the table above calls each command"""
+    assert len(COMMANDS) > 120 and {"init", "env create", "unfederate"} <= set(COMMANDS), COMMANDS
+    assert sum(len(options_of(RELEASED, c)) for c in COMMANDS) > 300
+    wrong = [f"{c} isn't called" for c in COMMANDS if not any(words[:len(c.split())] == c.split() for words in calls)]
     for c in COMMANDS:
-        options, verbs = options_of(c)
-        mine = [w for w in calls if w[0] == c]
-        left += [f"{c} --{o}" for _, o in options if not any(w.split("=")[0] == f"--{o}" for words in mine for w in words)]
-        left += [f"{c} {v}" for v in verbs if not any(v in words for words in mine)]
-    assert not left, left
+        now = options_of(new.program, c)
+        wrong += [f"{c} --{name}" for letter, name, value in options_of(RELEASED, c)
+                  if not any((n, v) == (name, value) and letter in ("", its) for its, n, v in now)]
+    assert not wrong, wrong
+
+    with open(os.path.join(ROOT, "deploy", "CHANGELOG.md")) as f:
+        changelog = f.read()
+    assert not [line for line in NEED_YES_NOW if f"`{line}`" not in changelog]
 
 
-def ends_as_before(words, before, after):
-    """The same exit status; but a script may now repeat what makes something, and g, which is in no environment, is explained."""
-    again = words[:2] in (["env", "create"], ["image", "add"], ["disk", "create"]) and "already" in before[2]
-    seen = words[:2] == ["explain", "g"] and "no guest" in before[2] and not {"--on", "-o"} & set(words)
-    return before[0] == after[0] or ((again or seen) and (before[0], after[0]) == (1, 0))
+def lines_of_the_manual():
+    """The words after `violin`, of examples and of sentences. Lines that name their own peer are left out."""
+    for page in [f"{SOURCE}/README.md", *glob.glob(f"{SOURCE}/deploy/doc/*.md")]:
+        with open(page) as f:
+            text = f.read().replace("\\\n", " ")
+        for line in re.findall(r"^(?:\w*[$#] )?violin ([a-z].*)", text, re.M) + re.findall(r"`violin\s+([a-z][^`]*)`", text):
+            line = re.split(r" +[#<>|&]|;", line)[0]
+            if line.count('"') % 2 == 0 and line.count("'") % 2 == 0:
+                yield tuple(shlex.split(line))
 
 
 @test
+@needs()
+def the_manual_is_understood():
+    """no line of the release's manual has become a wrong usage; none is carried out, for want of a peer and of settings"""
+    def is_understood(program, words):
+        return 0 <= run(program, "-c", conf, "-s", f"{lab.dir}/none", *words, check=False, cwd=lab.dir, timeout=60).returncode != 2
+
+    with open(conf := f"{lab.dir}/wrong.conf", "w") as f, open(new.conf) as good:
+        f.write(good.read() + 'mode = "wrong"\n')
+    understood = [words for words in set(lines_of_the_manual()) if is_understood(RELEASED, words)]
+    wrong = [" ".join(words) for words in understood if not is_understood(os.path.abspath(new.program), words)]
+    assert len(understood) > 300 and not wrong, (len(understood), wrong)
+
+
+@test
+@needs()
 def calls_end_as_before():
     """the same exit status with both programs, and all the fields that an answer had"""
     with rivals(lab, old), rivals(lab, new):
         assert not missing(old.json("todo"), new.json("todo"))
     wrong = []
     for words in calls:
-        before, after = call(old, words), call(new, words)
-        if not ends_as_before(words, before, after):
+        with ThreadPoolExecutor() as side_by_side:
+            before, after = side_by_side.map(call, (old, new), (words, words))
+        if before[0] != after[0]:
             wrong.append(f"{' '.join(words)}: {before[0]} {before[2].strip()!r}, now {after[0]} {after[2].strip()!r}")
         elif before[0] == after[0] == 0 and "--json" in words:
             lost = missing(*[[json.loads(line) for line in out.splitlines()] if words[0] == "top" else json.loads(out or "null")
-                             for out in (before[1], after[1])], but=COUNTERS)
+                             for out in (before[1], after[1])], but=COUNTERS + BY_KIND)
             wrong += [f"{' '.join(words)}: no {', '.join(lost)}"] if lost else []
     assert not wrong, "\n".join(["calls that differ:"] + wrong)
-
-
-@test
-def letters_are_options_too():
-    """-j for --json and all others: the same exit status with both programs, which is 2 for an unknown option"""
-    wrong, tried = [], 0
-    for c in COMMANDS:
-        for letter, name in sorted(options_of(c)[0]):
-            words = next(w for w in calls if w[0] == c and any(x.split("=")[0] == f"--{name}" for x in w))
-            if letter:
-                words = [f"-{letter}" if w == f"--{name}" else w for w in words]
-                before, after = call(old, words), call(new, words)
-                tried += 1
-                wrong += [f"{' '.join(words)}: {before[0]}, now {after[0]} {after[2].strip()!r}"] if not ends_as_before(words, before, after) else []
-    assert tried > 40 and not wrong, "\n".join([f"{tried} letters; those that differ:"] + wrong)
 
 
 class Socket:
@@ -316,7 +407,7 @@ class Socket:
     def ask(self, method, params):
         """The error's code and message, or 0, and the result."""
         self.number += 1
-        self.s.sendall(msgpack.packb([0, self.number, method, params]))
+        self.s.sendall(msgpack.packb([0, self.number, method, [params]]))
         while True:
             for answer in self.unpacker:
                 if answer[0] == 1 and answer[1] == self.number:
@@ -327,30 +418,38 @@ class Socket:
 
 
 @test
+@needs(calls_end_as_before)
 def each_method_answers():
-    """without parameters: the same error's code, or all the fields that its result had"""
-    methods = []
-    for folder, _, names in os.walk(os.path.join(os.path.dirname(os.path.abspath(RELEASED)), "source", "peer")):
-        for name in names:
-            with open(os.path.join(folder, name), encoding="utf-8") as f:
-                methods += re.findall(r'\{"([a-z.]+)", \w*do_\w+, (?:true|false)\}', f.read())
-    assert len(methods) > 70 and {"status", "env.move.cancel", "authority.retire"} <= set(methods), methods
+    """it takes the parameters that it took; without any, it has the same error's code, or all the fields that its result had"""
+    def parameters(host, method):
+        """A refusal lists them."""
+        return set(re.findall(r"`(\w+)`", Socket(host).ask(method, {"no_such": 1})[1].partition("it takes")[2]))
+
+    def difference(method):
+        before, after = Socket(old).ask(method, {}), Socket(new).ask(method, {})
+        lost = missing(before[2], after[2], but=COUNTERS + BY_KIND)
+        if before[0] != after[0] or after[:2] == unknown[:2] or lost:
+            return f"{before[:2]}, now {after[:2]} {', '.join(lost)}"
+
+    with open(f"{SOURCE}/peer/daemon/methods.c") as f:
+        methods = re.findall(r'^    \{"([a-z.]+)", ', f.read(), re.M) + ["host.use"]
+    assert len(methods) > 160 and {"status", "env.move.cancel", "authority.retire"} <= set(methods), methods
+    assert parameters(old, "history") == {"subject", "since_s", "kind", "limit"}
+    lost = {method: parameters(old, method) - parameters(new, method) for method in methods}
+    assert not any(lost.values()), {method: names for method, names in lost.items() if names}
+
     unknown = Socket(new).ask("no.such", {})
     assert unknown[0], unknown
     wrong = []
     with rivals(lab, old), rivals(lab, new):
         for method in methods:
-            before, after = Socket(old).ask(method, {}), Socket(new).ask(method, {})
-            lost = missing(before[2], after[2], but=COUNTERS)
-            if before[0] != after[0] or after[:2] == unknown[:2] or lost:
-                wrong.append(f"{method}: {before[:2]}, now {after[:2]} {', '.join(lost)}")
+            try:
+                wait_for(method, lambda: not difference(method), 15, 1)  # a new guest's figures come a little later
+            except AssertionError:
+                wrong.append(f"{method}: {difference(method)}")
     assert not wrong, "\n".join(["methods that differ:"] + wrong)
 
 
-# Defaults that a release changed on purpose: no guest boots with the 64 MiB that the first one was, and a multicast video was cut
-# by the next three. What dom0 needs is measured, as upgrading.md says.
-DEFAULTS = {"memory-floor": "128", "overlay-broadcast-rate": "10000", "overlay-guest-rate": "5000", "overlay-unknown-rate": "1000",
-            "dom0-cpu": "0"}
 # Values of settings that aren't numbers or words of a list.
 TEXTS = {"listen": '"127.0.0.1"', "advertise": '"192.0.2.1:7411"', "seeds": '{"' + "0" * 64 + '@192.0.2.1:7411"}',
          "image-dirs": '{"/srv/a", "/srv/b"}', "disk-adopt": '{"/dev/vg0"}', "pinned": '{"a", "b"}'}
@@ -366,12 +465,13 @@ def settings(program, text=""):
 
 
 @test
+@needs()
 def each_setting_is_accepted():
     """with its default, its least and its greatest value, or each of its words: both programs then print the same value"""
     known, now = settings(RELEASED), settings(new.program)
     assert len(known) > 60, known
     wrong = [f"{k} is missing" for k in known if k not in now]
-    wrong += [f"{k}: its default was {v}, now {now[k][1]}" for k, (_, v) in known.items() if k in now and now[k][1] != DEFAULTS.get(k, v)]
+    wrong += [f"{k}: its default was {v}, now {now[k][1]}" for k, (_, v) in known.items() if k in now and now[k][1] != v]
     for name, (comment, default) in known.items():
         values = [default]
         if m := re.search(r"\((?:.*, )?(-?[\d.]+) to (-?[\d.]+)\)$", comment):

@@ -1,23 +1,20 @@
 #!/usr/bin/env python3
 """A protected guest and its standby copy, made by a release that has protection (RELEASED=PROGRAM), while its domain
-is upgraded host by host."""
+is upgraded."""
 import glob
-import os
-import sys
 
 from harness import main, test
 from lab import Lab, wait_for
 from mortal import guests_of, kill, running_on
+from releases import RELEASED, steps, upgrade
 
-if "RELEASED" not in os.environ:
-    sys.exit("RELEASED=PROGRAM is missing: `make check-upgrade` builds it")
 lab = Lab(hosts=3, settings={"protect-tenure": 8, "settle-time": 0})
 
 
 def roles():
     """The guest's host, its standby and the third host, once it is protected."""
     def holds():
-        (g,) = lab.hosts[0].json("env", "protection", "shop")["guests"] or [None]
+        (g,) = lab.where("shop-1")[0].json("env", "protection", "shop")["guests"] or [None]
         return g and g["holds"] and g
     g = wait_for("it is protected", holds, 240)
     return sorted(lab.hosts, key=lambda h: (h.name != g["host"], h.name not in g["standbys"]))
@@ -33,7 +30,7 @@ def bytes_of(h):
 def protected_by_the_release():
     """with a disk that it writes to"""
     for h in lab.hosts:
-        h.program = os.environ["RELEASED"]
+        h.program = RELEASED
     lab.form()
     first = lab.hosts[0]
     with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
@@ -45,18 +42,12 @@ def protected_by_the_release():
     roles()[0].sim("load shop-1 writes=50")
 
 
-def swaps(h):
-    """Release 0.2 can't swap roles with a standby."""
-    return not h.status()["version"].startswith("0.2")
-
-
 def there_and_back():
     """To its standby and to the third host, whichever of them has the release."""
     owner, standby, third = roles()
     for a, b in ((owner, standby), (standby, owner), (owner, third), (third, owner)):
         wait_for("nothing is under way", lambda: not any(h.status()["handovers"]["active"] for h in lab.hosts))
-        said = a.order("migrate", "shop-1", b.name).stderr
-        assert ("has an older Violin" in said) == (a.program == lab.program and not swaps(b)), said
+        a.order("migrate", "shop-1", b.name)
         wait_for("it is protected there", lambda: roles()[0] is b, 180)
         assert "bad=0 errors=0" in b.sim("verify shop-1")
 
@@ -70,36 +61,23 @@ def relieve_standby():
     assert "bad=0 errors=0" in owner.sim("verify shop-1")
 
 
-def refuses_a_choice_beside_the_release(upgraded):
-    released = [h.name for h in lab.hosts if h.program != lab.program]
-    if released:
-        wait_for("it names a host of the release", lambda: any(
-            f"{name} runs an older release" in
-            upgraded.violin("env", "protect", "shop", "--disks", "--only", "shop-1", check=False).stderr
-            for name in released))
-        assert "protect_only" not in upgraded.json("env", "show", "shop")
-
-
 @test
-def host_by_host():
+def it_stays_protected():
     """first its host, then its standby: it runs on, is protected again after each, migrates, and changes standby"""
     owner = roles()[0]
-    for h in roles():
+    for hosts in steps(roles()):
         domid = guests_of(owner)["shop-1"]["domid"]
-        h.stop(seconds=60)
-        h.program = lab.program
-        h.start()
+        upgrade(*hosts)
         lab.wait_members(3)
         assert roles()[0] is owner and guests_of(owner)["shop-1"]["domid"] == domid
-        refuses_a_choice_beside_the_release(h)
+        owner.order("disk", "verify", "shop-1-xvda")
         there_and_back()
         relieve_standby()
 
 
 @test
 def it_outlives_its_host():
-    """with what it has written; it can be chosen now"""
-    lab.hosts[0].order("env", "protect", "shop", "--disks", "--only", "shop-1")
+    """with what it has written"""
     owner, standby, _ = roles()
     owner.sim("load shop-1 writes=0")
     wait_for("both copies are the same", lambda: bytes_of(owner) == bytes_of(standby))

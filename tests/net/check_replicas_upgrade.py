@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """The restore points, edits, locks and recoveries that a release (RELEASED=PROGRAM) has stored stay while its hosts are
-upgraded one by one."""
-import os
+upgraded."""
 import subprocess
 
 import lost_site
@@ -9,10 +8,11 @@ from harness import main, part, test
 from lab import Lab, wait_for
 from lost_site import GUESTS, contents, fails, is_joined
 from mortal import guests_of, running_on
+from releases import HOST_BY_HOST, RELEASED, upgrade
 
 lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe"})
 home, receiver = lab.hosts
-home.program = receiver.program = os.path.abspath(os.environ["RELEASED"])
+home.program = receiver.program = RELEASED
 saved = {}
 
 
@@ -20,12 +20,10 @@ def order(host, words):
     return host.order(*words.split()).stdout
 
 
-def upgrade(host):
-    before = running_on(host)
-    host.stop()
-    host.program = lab.program
-    host.start()
-    assert running_on(host) == before
+def upgrade_beside_guests(*hosts):
+    before = list(map(running_on, hosts))
+    upgrade(*hosts)
+    assert list(map(running_on, hosts)) == before
 
 
 def points():
@@ -67,8 +65,10 @@ def the_release_edits_and_locks():
 
 @test
 def the_home_is_upgraded():
-    """its locks hold, its edit takes effect, and the released receiver goes on"""
-    upgrade(home)
+    """its locks hold, its edit takes effect, and the receiver goes on"""
+    before = points()
+    upgrade_beside_guests(*([home] if HOST_BY_HOST else lab.hosts))
+    wait_for("the points are there", lambda: points() == before)
     fails(home, "env remove shop --force --yes", "violin env unlock shop")
     order(home, "env unlock shop")
     fails(home, "env remove shop --force --yes", "violin guest unlock shop-1")
@@ -86,7 +86,7 @@ def the_home_is_upgraded():
 def the_receiver_is_upgraded():
     """it recovers the guests from the points that the release has made, with their edits and locks"""
     before = points()
-    upgrade(receiver)
+    upgrade_beside_guests(receiver)
     wait_for("it has its points", lambda: points() == before)
     lost_site.power_off(home)
     order(receiver, "env recover shop")
@@ -99,15 +99,16 @@ part("undecided", two_released_sites)
 
 
 @test
-def a_recovery_of_the_release_is_safe_from_a_released_home():
+def a_recovery_of_the_release_is_safe_from_its_home():
     """once the receiver is upgraded; the home's choice works as before"""
     written = lost_site.lose_and_recover(home, receiver)
-    upgrade(receiver)
+    upgrade_beside_guests(receiver)
+    if not HOST_BY_HOST:
+        home.program = lab.program
     lost_site.come_back(home, receiver)
     order(home, "env stop shop")
     order(home, "guest remove shop-1 --yes")
-    for _ in range(2):
-        order(home, "env resize shop 1 --yes")
+    fails(home, "env resize shop 1 --yes", "the originals are removed")
     fails(home, "guest stop shop-1", "until somebody chooses")
     assert not running_on(home) and running_on(receiver) == GUESTS and contents(receiver) == written
 

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""What release 0.3 (RELEASED=PROGRAM) has stored stays whole while its domain is upgraded host by host: migrated
-disks, a declared bridge, cloud guests and backup archives."""
+"""What a release (RELEASED=PROGRAM) has stored stays whole while its domain is upgraded: migrated disks, a declared
+bridge, cloud guests and backup archives."""
 import os
 import pathlib
 
 from harness import main, needs, part, test
 from lab import Lab, run, wait_for
 from lans import Lan, reaches
+from releases import RELEASED, steps
 
 MIB = 1 << 20
 lab = Lab(hosts=2, cpus=8, settings={"settle-time": 0, "mode": "observe"})
@@ -94,7 +95,7 @@ def released_site():
         with open(h.conf, "a") as f:
             f.write(f'disk-adopt = {{"{HERE}/xen"}}\n')
         office.bridge(h, "xenbr0")
-        install(h, os.environ["RELEASED"])
+        install(h, RELEASED)
     lab.form()
     settle()
     order("env create office --bridge xenbr0")
@@ -109,34 +110,35 @@ def released_site():
     order("guest backup mail mail.tar")
 
 
-def upgrade(h):
+def upgrade(hosts):
     def known():
-        return ({g["name"]: h.sim_guest(g["name"])["domid"] for g in h.json("guests")},
-                {(d["id"], d["name"], d["kind"]) for d in h.json("disk", "list")["disks"]})
+        return [({g["name"]: h.sim_guest(g["name"])["domid"] for g in h.json("guests")},
+                 {(d["id"], d["name"], d["kind"]) for d in h.json("disk", "list")["disks"]}) for h in hosts]
 
     settle()
     before = known()
-    h.stop()
-    install(h, lab.program)
-    h.start()
+    for h in hosts:
+        h.stop()
+    for h in hosts:
+        install(h, lab.program)
+        h.start()
     lab.wait_members(2)
-    wait_for("it has its guests and disks", lambda: known() == before)
+    wait_for("they have their guests and disks", lambda: known() == before)
 
 
 part("first", released_site)
 
 
 @test
-def host_by_host():
-    """guests go on, and migrate between the releases; a disk returns to the file that it left before the upgrade"""
-    upgrade(h1)
-    migrate_mail()
-    assert os.stat(h1.dir + "/xen/mail.img").st_ino == saved["inode"]
-    migrate_mail()
-    for name in CLUSTER:
-        migrate(name)
-    upgrade(h2)
-    migrate_mail()
+def the_hosts_are_upgraded():
+    """guests go on, and migrate after each step; a disk returns to the file that it left before the upgrade"""
+    for hosts in steps(lab.hosts):
+        upgrade(hosts)
+        migrate_mail()
+        assert os.stat(h1.dir + "/xen/mail.img").st_ino == saved["inode"]
+        migrate_mail()
+        for name in CLUSTER:
+            migrate(name)
     assert all(contents(name) == saved[name] for name in CLUSTER)
 
 
@@ -151,7 +153,7 @@ def the_cluster_matches_its_file():
 
 
 @test
-@needs(host_by_host)
+@needs(the_hosts_are_upgraded)
 def archives_are_restored():
     """over their originals"""
     for name in CLUSTER:
@@ -163,7 +165,7 @@ def archives_are_restored():
         order(f"guest restore {name}.tar --replace --yes")
         order(f"guest start {name}")
     assert all(contents(name) == saved[name] for name in CLUSTER)
-    assert [g["environment"] for g in h1.json("guests") if g["name"] == "mail"] == ["office"]
+    assert [g["environment"] for g in lab.where("mail")[0].json("guests") if g["name"] == "mail"] == ["office"]
 
 
 main()

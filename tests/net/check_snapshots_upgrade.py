@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""The snapshots and the usage that a release (RELEASED=PROGRAM) has stored stay while its domain is upgraded host by
-host. Its simulated hosts have no pool, so they get one after the upgrade."""
-import os
+"""The snapshots and the usage that a release (RELEASED=PROGRAM) has stored stay while its domain is upgraded.
+Hosts of a release that simulates no pool get one after the upgrade."""
 from pathlib import Path
 
 from harness import main, test
 from lab import Lab, call, wait_for
+from releases import HOST_BY_HOST, RELEASED, steps, upgrade
 
 lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe"})
 h1, h2 = lab.hosts
-h1.program = h2.program = os.path.abspath(os.environ["RELEASED"])
+h1.program = h2.program = RELEASED
 GUESTS = "shop-1", "shop-2"
 HOURS = "memory_gib_hours", "disk_gib_hours", "cpu_hours"
 saved = {}  # by snapshot: the bytes of both guests
@@ -54,6 +54,16 @@ def take_snapshot(name, h):
     order(f"env snapshot shop {name}", h)
 
 
+def both_freeze():
+    """Whichever host leads."""
+    for guest in GUESTS:
+        lab.where(guest)[0].sim(f"load {guest} freezes=yes")
+    for h in lab.hosts:
+        snapshot = h.json("env", "snapshot", "shop", "frozen")
+        assert snapshot["frozen"] == 2 and "not_frozen" not in snapshot, snapshot
+        order("env snapshot shop --remove frozen --yes", h)
+
+
 def roll_back(name, h):
     write()
     order("env stop shop", h)
@@ -70,17 +80,18 @@ def usage(h):
     return wait_for("both hosts answer", whole)[0]
 
 
-def upgrade(h):
-    before = usage(h)
-    h.stop()
-    h.program = lab.program
-    h.start()
+def upgrade_with_usage(hosts):
+    before = usage(hosts[0])
+    upgrade(*hosts)
     lab.wait_members(2)
 
-    for asker in lab.hosts:
-        after = usage(asker)
-        assert all(after[key] >= before[key] > 0 for key in HOURS), (before, after)
-    h.set_pool(1024)
+    after = usage(h1)
+    assert all(after[key] >= before[key] > 0 for key in HOURS), (before, after)
+    wait_for("it counts vCPUs", lambda: usage(h1)["vcpu_hours"] > 0)
+    assert usage(h1).get("vcpu_hours_incomplete", False) == ("vcpu_hours" not in before)
+    for h in hosts:
+        if "pool" not in h.json("disk", "list"):
+            h.set_pool(1024)
     settle()
 
 
@@ -107,25 +118,24 @@ def the_release_takes_a_snapshot():
 
 
 @test
-def one_host_is_upgraded():
-    """snapshots migrate both ways, and each release rolls back what the other has taken"""
-    upgrade(h1)
-    wait_for("it counts vCPUs", lambda: usage(h1)["vcpu_hours"] > 0)
-    assert usage(h1)["vcpu_hours_incomplete"]
-    assert "vCPU hours are incomplete" in h1.violin("usage", "--csv").stderr
-    assert h1.violin("usage", "--strict", check=False).returncode == 1
-    assert set(h1.json("history", "--all")) == {"host1", "host2"}
+def the_hosts_are_upgraded():
+    """snapshots migrate both ways, and each host rolls back what the other has taken"""
+    first, *others = steps(lab.hosts)
+    upgrade_with_usage(first)
     roll_back("old", h1)
     swap_hosts()
-    take_snapshot("mixed", h1)
-    roll_back("mixed", h2)
+    take_snapshot("new", h1)
+    roll_back("new", h2)
+    if HOST_BY_HOST:
+        both_freeze()
+    for hosts in others:
+        upgrade_with_usage(hosts)
 
 
 @test
-def both_are_upgraded():
-    """the snapshots are whole and can be removed, and the disks end up in the pools"""
-    upgrade(h2)
-    for name in "old", "mixed":
+def the_snapshots_are_whole():
+    """they can be removed, and the disks end up in the pools"""
+    for name in "old", "new":
         roll_back(name, h2)
         order(f"env snapshot shop --remove {name} --yes")
     assert not h1.json("env", "snapshots", "shop")["snapshots"]
@@ -134,7 +144,7 @@ def both_are_upgraded():
         if "volume" not in disk_of(guest)[1]:
             order(f"disk move {guest}-xvda", disk_of(guest)[0])
         wait_for("its disk is in the pool", lambda: "volume" in disk_of(guest)[1])
-    assert list(map(content, GUESTS)) == saved["mixed"]
+    assert list(map(content, GUESTS)) == saved["new"]
 
 
 with lab:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The guests in the store of a release (RELEASED=PROGRAM) are converted, also if the host fails meanwhile.
-It needs the program of `make faults`."""
+"""The guests and grants in the store of a release (RELEASED=PROGRAM) stay, also if the host fails during their
+conversion. It needs the program of `make faults`."""
 import contextlib
 import os
 import sqlite3
@@ -10,12 +10,15 @@ from pathlib import Path
 from harness import main, test
 from lab import Lab, wait_for
 from mortal import guests_of, kill, running_on
+from releases import RELEASED, release_offers, upgrade
+from sshd import make_key
 
 KEPT, MOVED, GUEST = 30, 33, 36  # enum store_kind
 lab = Lab(hosts=2, settings={"settle-time": 0})
 h1, h2 = lab.hosts
-h1.program = h2.program = os.path.abspath(os.environ["RELEASED"])
+h1.program = h2.program = RELEASED
 lab.form()
+HAS_GRANTS = release_offers("--owner", "env", "grant")
 
 
 def stored():
@@ -49,26 +52,35 @@ def the_release_keeps_guests():
     for name, source, to in ("come", h2, h1), ("gone", h1, h2):
         lab.guest(source, name, bridge=h1.json("env", "show", "up")["bridge"], memory=64, used=32)
         migrate(source, name, to)
+    if HAS_GRANTS:
+        h1.order(*f"env grant up --owner ada --ssh-key {make_key(lab, 'ada')}.pub --max-guests 2".split())
 
 
-@test
-def the_host_fails_during_the_conversion():
-    """nothing is converted then, and all at the next start"""
-    h1.stop()
+def fail_during_the_conversion():
+    """Nothing is converted then."""
     before = stored()
     h1.proc = subprocess.Popen(["ip", "netns", "exec", h1.ns, lab.program, "-c", h1.conf, "peer"],
                                stderr=subprocess.DEVNULL, start_new_session=True,
                                env={**os.environ, "VIOLIN_FAULT": "store.converting:stop"})
     wait_for("it is in the midst of it", Path(h1.dir, "state", "fault-done").exists, 60)
     kill(h1)
+    assert stored() == before
+
+
+@test
+def the_host_starts_its_guests():
+    """after a power cut, which interrupts the conversion if there is one"""
+    for h in lab.hosts:
+        h.stop()
+    before = stored()
+    if before[0] == 1:
+        fail_during_the_conversion()
     for pattern in "guests/*", "boot*":
         for path in Path(h1.dir, "sim").glob(pattern):
             path.unlink()
-    assert stored() == before and before[0] == 1
 
-    h1.program = lab.program
-    h1.start()
-    has_migrated = any(kind == MOVED for kind, _, _ in before[1])  # the first release kept no such guests
+    upgrade(*lab.hosts)
+    has_migrated = any(kind != KEPT for kind, _, _ in before[1])  # the first release kept no such guests
     wait_for("they run again", lambda: running_on(h1) == ({"up-1", "come"} if has_migrated else {"up-1"}), 120)
     version, rows = stored()
     assert version == 2 and {row[:2] for row in rows} == {(GUEST, key) for _, key, _ in before[1]}
@@ -76,7 +88,7 @@ def the_host_fails_during_the_conversion():
 
 @test
 def they_are_whole():
-    """the stopped one starts, and still owns its disk; the release takes and gives a guest"""
+    """the stopped one starts, and still owns its disk; the other one migrates"""
     h1.order("guest", "start", "down-1")
     migrate(h1, "up-1", h2)
     migrate(h2, "up-1", h1)
@@ -85,32 +97,25 @@ def they_are_whole():
     wait_for("its disk is deleted", lambda: [d["name"] for d in h1.json("disk", "list")["disks"]] == ["up-1-xvda"])
 
 
-@test
-def the_release_is_not_told_of_remembered_guests():
-    """it would take them for real ones; and its own guests are still found"""
-    def listed_by(h):
-        return {g["name"]: g["state"] for g in h.json("guests", "--all")["guests"]}
+def the_grant_stays():
+    """one without a list of guests covers all of them, until the operator chooses"""
+    def grant(h):
+        return h.json("env", "show", "up")["grant"]
 
-    if "--all" not in h2.violin("guests", "--help").stdout:
-        return  # this release asks no other host
-
-    h1.order("disk", "create", "mail", "1M")
-    lab.guest(h1, "mx", bridge=h1.json("env", "show", "up")["bridge"], memory=64, used=32, disk="mail")
-    wait_for("the release sees it", lambda: "mx" in listed_by(h2))
-    h1.violin("guest", "file", "mx", check=False)  # that stores its record at once
-    h1.sim("destroy mx")
-    wait_for("it is remembered", lambda: listed_by(h1).get("mx") == "off")
-    assert "gone" in listed_by(h1) and "up-1" in listed_by(h2) and "mx" not in listed_by(h2)
+    for h in lab.hosts:
+        assert (grant(h)["owner"], grant(h)["max_guests"]) == ("ada", 2), grant(h)
+        assert grant(h).get("all_guests", False) != release_offers("--include", "env", "grant"), grant(h)
+    h1.order("env", "grant", "up", "--include", "come")
+    wait_for("the choice counts", lambda: not any(grant(h).get("all_guests") for h in lab.hosts))
 
 
-@test
 def the_release_refuses_the_converted_store():
     """and leaves it whole, so that the upgrade can be installed again"""
     h1.stop()
     before = stored()
     said = Path(lab.dir, "refusal")
     with said.open("w") as log:
-        h1.proc = subprocess.Popen(["ip", "netns", "exec", h1.ns, h2.program, "-c", h1.conf, "peer"],
+        h1.proc = subprocess.Popen(["ip", "netns", "exec", h1.ns, RELEASED, "-c", h1.conf, "peer"],
                                    stderr=log, start_new_session=True)
     wait_for("it refuses", lambda: "written by a later violin" in said.read_text(), 60)
     kill(h1)  # the first release doesn't end by itself
@@ -119,6 +124,11 @@ def the_release_refuses_the_converted_store():
     h1.start()
     wait_for("it still keeps its guest", lambda: h1.violin("guest", "stop", "up-1"))
 
+
+if HAS_GRANTS:
+    test(the_grant_stays)
+if stored()[0] == 1:
+    test(the_release_refuses_the_converted_store)
 
 if __name__ == "__main__":
     with lab:

@@ -5,11 +5,10 @@ from lab import Host, Lab, wait_for
 from mortal import guests_of
 
 
-def site(second: str | None = None) -> Lab:
-    """Each of two hosts has one of the guests. `second` is the program of the second host."""
+def site() -> Lab:
+    """Each of two hosts has one of the guests."""
     lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe"})
-    h1, h2 = lab.hosts
-    h2.program = second or h2.program
+    h1 = lab.hosts[0]
     lab.form(invitation=["--operate"])
     with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
         f.write("a kernel")

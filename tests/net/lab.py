@@ -82,7 +82,7 @@ NO_POOL = {"disk-pool": ""}  # settings for hosts whose disks are to be files of
 
 @functools.cache
 def simulates_pools(program):
-    """Released programs don't. Nor does a script in the place of the program count, which may run any."""
+    """A script in the place of the program doesn't count, because it may run any."""
     if not os.path.isfile(program):
         return False
     with open(program, "rb") as f:
@@ -120,7 +120,7 @@ class Host:
         settings.update(conf)
         if settings["hypervisor"] == "simulated" and simulates_pools(self.program):
             settings.setdefault("disk-pool", POOL)
-        if settings.get("disk-pool") == "":  # the first releases don't know that setting
+        if settings.get("disk-pool") == "":
             del settings["disk-pool"]
         with open(self.conf, "w") as f:
             for k, v in settings.items():
@@ -132,8 +132,8 @@ class Host:
 
     @program.setter
     def program(self, path):
-        """A test may give a host another one before it starts. A released one costs the host its pool, and an upgrade
-        doesn't bring that back."""
+        """A test may give a host another one before it starts. One that simulates no pools costs the host its pool
+        for good."""
         self._program = path
         if not simulates_pools(path):
             with open(self.conf) as f:

@@ -1,7 +1,5 @@
 #!/usr/bin/env python3
-"""`violin disk verify` and the periodic pass, with copies that are damaged below Violin.
-
-With RELEASED=PROGRAM, the other two hosts, and so the standby, have that release."""
+"""`violin disk verify` and the periodic pass, with copies that are damaged below Violin."""
 import glob
 import json
 import os
@@ -16,8 +14,6 @@ from lab import Lab, call, wait_for
 BLOCK, MIB = 4096, 1 << 20
 lab = Lab(hosts=3, settings={"protect-tenure": 60, "settle-time": 0, "mode": "observe"})
 owner = lab.hosts[0]
-for host in lab.hosts[1:]:
-    host.program = os.environ.get("RELEASED", host.program)
 lab.form()
 files = {}  # They stay open, because Violin notices a writer when that closes its file.
 
