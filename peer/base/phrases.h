@@ -13,7 +13,6 @@
 #define PHRASE_DISKS_COPIED     "are being copied"
 #define PHRASE_MIGRATES         "it migrates,"
 #define PHRASE_AFTER_MIGRATION  "after its migration"
-#define PHRASE_UNREADABLE       "the guest's description can't be read"
 #define PHRASE_SILENT           "doesn't answer"
 #define PHRASE_IN_DOUBT         "the command may have been carried out there"
 #define PHRASE_STOP_UNCONFIRMED "its standby hasn't confirmed the stop"

@@ -428,7 +428,6 @@ static const struct envs_hooks envs_hooks = {
     .away = ethernet_away,
     .withholds = apart_withholds_any,
     .set_rules = places_rules_set,
-    .older_host = places_older_host,
     .foreign = {.may_define = federation_definition,
                 .has_room_for = federation_room_definition,
                 .participants = federation_participants,

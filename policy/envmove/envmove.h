@@ -28,8 +28,7 @@
 
 /* Most guests of one move. The policy leaves an environment with more; after an order they follow
  * in another move. */
-#define ENVMOVE_GUESTS        64
-#define ENVMOVE_GUESTS_BEFORE 16 /* the same for earlier releases */
+#define ENVMOVE_GUESTS 64
 /* moves that this host leads, with those that ended recently; no further one begins */
 #define ENVMOVE_LEADS       8
 #define ENVMOVE_ROOMS       8  /* environments that other domains may ask us to take at a time */

@@ -93,13 +93,12 @@ static void follow(struct envmoves *s, vi_time now, const struct envmove_lead *l
         return;
 
     struct envmove_lead *next = envmove_lead_find(s, &id);
-    next->older = before.older;
     next->for_home = before.for_home;
     next->placed_s = before.placed_s;
     envmove_tell(s, &id, &env, "its other guests follow in another move");
 }
 
-/* Its host sets the size of such a guest to 0. Released peers would refuse a new state for it. */
+/* Its host sets the size of such a guest to 0. */
 static bool has_ended(const struct envmove_moving *g)
 {
     return g->state == ENVMOVE_LEFT && g->kb == 0;

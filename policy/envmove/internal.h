@@ -25,7 +25,7 @@
 #define ENVMOVE_WHOLE_MAX    6900  /* bytes of a message */
 #define ENVMOVE_PART         1150  /* of them in one datagram */
 #define ENVMOVE_PARTIALS     96    /* messages that lack parts; a new one replaces the oldest */
-/* The round of an ASK that only an earlier release answers: it refuses. */
+/* An ASK of this round asks for nothing, and gets no answer. */
 #define ENVMOVE_PROBE 60000
 
 #define ENVMOVE_AGAIN    (1 * VI_SEC) /* between two repetitions of a message */
@@ -97,7 +97,6 @@ enum envmove_kind {
     ENVMOVE_MSG_DROP,
     ENVMOVE_MSG_SHIFT,
     ENVMOVE_MSG_SHIFTED,
-    /* Earlier releases ignore these. */
     ENVMOVE_MSG_PART,
     ENVMOVE_MSG_WHEREABOUTS,
     ENVMOVE_MSG_COUNT,
@@ -162,8 +161,6 @@ struct envmove_msg {
     vi_time left;
     int err;
     char why[ENVMOVE_WHY];
-    bool more;  /* SEEN: the host that asks understands ages, and which guests stay */
-    bool large; /* LOOK, SEEN: its sender also knows ENVMOVE_GUESTS, and all fields of a guest */
     const uint8_t *part; /* PART: `n` is the whole length, and `round` the part's number */
     size_t part_len;
     struct envmove_whereabouts whereabouts;
@@ -181,7 +178,6 @@ struct envmove_look {
     unsigned n_unlikely; /* the last hosts, which aren't known to have guests, and may be silent */
     struct vi_id host[ENVMOVE_HOSTS];
     bool answered[ENVMOVE_HOSTS];
-    bool older;                /* a host with guests runs an earlier release */
     struct envmove_seen *seen; /* of each host; zeros until it has answered */
 };
 
@@ -200,7 +196,6 @@ struct envmove_lead {
     bool more;
     bool incomplete;   /* a host didn't tell which guests it has */
     bool lost_host;    /* it fell silent after GO, and may still use its leases */
-    bool older;        /* a host of the move runs an earlier release */
     bool for_home;     /* it reunites the environment, or returns it */
     uint32_t placed_s; /* guests stay that were placed by hand within so many seconds */
     double cpu_part;   /* room is asked for this part of each guest's demand */
@@ -545,10 +540,6 @@ bool envmove_lease_persisted(struct envmoves *s, vi_time now, const struct vi_id
 int envmove_lease_recover(struct envmoves *s, vi_time now, const struct envmove_lease *e);
 
 /* wire.c */
-/* A flag in LOOK's move field. It says that the sender understands what SEEN can tell of guests
- * beyond the first version. */
-#define ENVMOVE_SEEN_MORE  1
-#define ENVMOVE_SEEN_LARGE 2
 void envmove_grant_key(struct vi_id *key, const struct vi_id *move);
 void envmove_lease_key(struct vi_id *key, const struct vi_id *move, const struct vi_id *guest);
 int envmove_encode(const struct envmove_msg *m, uint8_t *out, size_t cap);

@@ -15,7 +15,6 @@
 #include "policy/host/job/served.h"
 
 #define ATTEMPTS 6
-#define TOO_OLD  "a host runs an older release, which can't move so many guests together"
 
 struct envmove_lead *envmove_lead_find(struct envmoves *s, const struct vi_id *id)
 {
@@ -233,22 +232,16 @@ bool envmove_goes_along(const struct envmove_guest *g, const struct vi_id *env, 
     return g->movable && vi_id_equal(&g->env, env) && (!g->placed_s || g->placed_s > placed_s);
 }
 
-static unsigned most_guests(const struct envmove_lead *l)
-{
-    return l->older ? ENVMOVE_GUESTS_BEFORE : ENVMOVE_GUESTS;
-}
-
 static void take_guests(struct envmove_lead *l, const struct envmove_look *k)
 {
     l->plan.n = 0;
     l->more = false;
-    l->older |= k->older;
     for (unsigned i = 0; i < k->n_hosts; i++)
         for (unsigned n = 0; k->answered[i] && n < k->seen[i].n; n++) {
             const struct envmove_guest *g = &k->seen[i].guest[n];
             if (!g->running || !envmove_goes_along(g, &l->plan.env, l->placed_s))
                 continue;
-            if (l->plan.n == most_guests(l)) {
+            if (l->plan.n == ENVMOVE_GUESTS) {
                 l->more = true;
                 break;
             }
@@ -266,8 +259,8 @@ static const char *why_not_whole(const struct envmoves *s, const struct envmove_
 {
     struct envmove_tally all = envmove_count(s, k, l->placed_s);
 
-    if (l->more && l->plan.n == most_guests(l))
-        return l->older ? TOO_OLD : "it has more guests than one move takes";
+    if (l->more && l->plan.n == ENVMOVE_GUESTS)
+        return "it has more guests than one move takes";
     if (l->incomplete || k->n_hosts == ENVMOVE_HOSTS)
         return "not all hosts have said which of its guests they have";
     if (all.by_order)
@@ -324,7 +317,7 @@ static void looking(struct envmoves *s, vi_time now, struct envmove_lead *l)
     take_guests(l, &s->looks[l->look]);
 
     bool moves = may_move(s, l, &s->looks[l->look]);
-    bool awaits_guest = l->more && l->plan.n < most_guests(l) && envmove_is_ordered(l->ballot);
+    bool awaits_guest = l->more && l->plan.n < ENVMOVE_GUESTS && envmove_is_ordered(l->ballot);
 
     envmove_look_end(s, &l->look);
     if (awaits_guest && l->attempts < ATTEMPTS / 2)
@@ -394,13 +387,6 @@ void envmove_lead_ask(struct envmoves *s, vi_time now, struct envmove_lead *l)
             return;
     }
     envmove_send(s, now, &rep, &m);
-
-    if (l->phase == LEAD_ASKING && l->plan.n > ENVMOVE_GUESTS_BEFORE) {
-        m.round = ENVMOVE_PROBE;
-        m.plan.env = (struct vi_id){0};
-        m.plan.n = 1;
-        envmove_send(s, now, &rep, &m);
-    }
 }
 
 static void next_domain(struct envmoves *s, vi_time now, struct envmove_lead *l, const char *why)
@@ -493,17 +479,6 @@ static void grant_answered(struct envmoves *s, vi_time now, struct envmove_lead 
     }
 }
 
-/* An order then takes several moves, as it does in that release. */
-static void room_is_older(struct envmoves *s, vi_time now, struct envmove_lead *l)
-{
-    if (!envmove_is_ordered(l->ballot)) {
-        next_domain(s, now, l, TOO_OLD);
-        return;
-    }
-    l->older = true;
-    again_or_refused(s, now, l, TOO_OLD);
-}
-
 static void room_answered(struct envmoves *s, vi_time now, struct envmove_lead *l,
                           const struct vi_id *from, const struct envmove_msg *m)
 {
@@ -511,8 +486,6 @@ static void room_answered(struct envmoves *s, vi_time now, struct envmove_lead *
     if (s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) != ENVMOVE_FOREIGN ||
         !vi_id_equal(&domain, &l->plan.domain))
         return; /* only that domain's representative may answer for it */
-    if (m->round == ENVMOVE_PROBE && l->phase == LEAD_ASKING && !l->older)
-        room_is_older(s, now, l);
     if (m->round != l->round)
         return;
     l->heard = now;

@@ -12,18 +12,15 @@
 /* A visitor gets next to nothing here, so any place would seem worthwhile. It goes on only for this
  * part of its demand, or it would soon have to leave that domain, too. */
 #define VISITOR_LEAST 0.75
+#define LOOK_MARK     2   /* a LOOK belongs to no move, and has this in that field */
 #define STARVING      0.5 /* a visitor that lacks more of its demand has no cooldown */
 
 /* ---- looking ---- */
 
 static void ask_all(struct envmoves *s, vi_time now, struct envmove_look *k)
 {
-    struct envmove_msg m = {.kind = ENVMOVE_MSG_LOOK,
-                            .n = k->n,
-                            .env = k->env,
-                            .home = k->home,
-                            .more = true,
-                            .large = true};
+    struct envmove_msg m = {
+        .kind = ENVMOVE_MSG_LOOK, .move = {{LOOK_MARK}}, .n = k->n, .env = k->env, .home = k->home};
     k->next = now + ENVMOVE_AGAIN;
     for (unsigned i = 0; i < k->n_hosts; i++)
         if (!k->answered[i])
@@ -164,15 +161,10 @@ static bool starves(const struct envmove_guest *g)
 static void answer(struct envmoves *s, vi_time now, const struct vi_id *from,
                    const struct envmove_msg *m)
 {
-    struct envmove_msg a = {
-        .kind = ENVMOVE_MSG_SEEN, .n = m->n, .more = m->more, .large = m->large};
+    struct envmove_msg a = {.kind = ENVMOVE_MSG_SEEN, .n = m->n};
     uint64_t kb;
     double pct;
     s->cfg.hooks.look(s->cfg.hooks.arg, &m->env, &m->home, &a.seen);
-    if (!m->large && a.seen.n > ENVMOVE_SEEN) {
-        a.seen.more += a.seen.n - ENVMOVE_SEEN;
-        a.seen.n = ENVMOVE_SEEN;
-    }
     for (struct envmove_guest *g = a.seen.guest; g < a.seen.guest + a.seen.n; g++)
         g->stays |= envmove_recent(s, now, &g->env) && !starves(g);
     (void)envmove_leased(s, &kb, &pct);
@@ -201,7 +193,6 @@ void envmove_look_message(struct envmoves *s, vi_time now, const struct vi_id *f
                 k->seen[h] = m->seen;
                 k->seen[h].speed =
                     s->cfg.hooks.speed ? s->cfg.hooks.speed(s->cfg.hooks.arg, from) : 0;
-                k->older |= !m->large && m->seen.n;
             }
             left += !k->answered[h];
         }

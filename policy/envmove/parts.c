@@ -1,5 +1,5 @@
 /* A message that is longer than a datagram travels in parts. They carry the message's hash, so a
- * repetition fills the gaps that loss has left. Releases with moves of 16 guests ignore them. */
+ * repetition fills the gaps that loss has left. */
 #include "policy/envmove/internal.h"
 
 #include <stdlib.h>

@@ -106,9 +106,7 @@ static void read_plan(struct vi_reader *r, void *plan)
 
 /* ---- what a host has ---- */
 
-/* Later versions also tell the guests' ages, and which guests stay. This is a separate list at the
- * end, and only sent if LOOK says that its sender understands it. LOOK says so in its move field,
- * which earlier versions leave zero, send back, and ignore. */
+/* Two further lists follow that of the guests. The first has their ages, and which of them stay. */
 #define AGE_STEP (10 * VI_SEC)
 #define AGE_MOST 16383 /* 45 hours */
 
@@ -135,22 +133,6 @@ static void read_ages(struct vi_reader *r, void *seen)
     }
 }
 
-static void write_flags(struct vi_writer *w, const void *guest)
-{
-    const struct envmove_guest *g = guest;
-    vi_write_uint(w, (unsigned)g->movable | (unsigned)g->running << 1);
-}
-
-/* Some releases sent ages in this field, without being asked. */
-static void read_flags(struct vi_reader *r, void *guest)
-{
-    struct envmove_guest *g = guest;
-    uint64_t flags = vi_read_uint(r, (uint64_t)AGE_MOST << 2 | 3);
-    g->age = (vi_time)(flags >> 2) * AGE_STEP;
-    g->movable = flags & 1;
-    g->running = flags & 2;
-}
-
 /* clang-format off */
 static const struct codec seen_fields = CODEC(envmove_seen, CODEC_UNBOUNDED,
     F_UINT(envmove_seen, total_kb, KB_MAX),
@@ -167,7 +149,7 @@ static const struct codec seen_fields = CODEC(envmove_seen, CODEC_UNBOUNDED,
         F_UINT(envmove_seen, guest[0].kb, KB_MAX),
         F_UINT(envmove_seen, guest[0].size_kb, KB_MAX),
         F_PARTS(envmove_seen, guest[0].pct, 100, 0, PCT_MAX),
-        F_CUSTOM(envmove_seen, guest[0], write_flags, read_flags)));
+        F_FLAGS(3, F_BOOL(envmove_seen, guest[0].movable), F_BOOL(envmove_seen, guest[0].running))));
 
 /* The first guest that is `edited` carries its host's `edited_name`. */
 struct further {
@@ -273,7 +255,6 @@ static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_WHOLE_MAX, 
     IN(MSG(ROOM), F_UNITS(envmove_msg, left, VI_MSEC, VI_HOUR / VI_MSEC)),
     IN(MSG(SHIFTED), F_RANGE(envmove_msg, err, -1000, 0)),
     IN(MSG(WAIT) | MSG(REFUSE) | MSG(NOLEASE) | MSG(SHIFTED), F_TEXT(envmove_msg, why)),
-    /* A released lead drops a BUSY that names a job, and waits just the same. */
     IN(MSG(BUSY), F_OPTIONAL(F_TEXT(envmove_msg, why))),
     IN(MSG(GRANT) | MSG(HELD) | MSG(GO) | MSG(ASK) | MSG(ROOM),
         F_CUSTOMS(PLAN_FIELDS, envmove_msg, plan, write_plan, read_plan)),
@@ -289,30 +270,18 @@ static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_WHOLE_MAX, 
     IN(MSG(SEND), F_BYTES(envmove_msg, env), F_BYTES(envmove_msg, peer)),
     IN(MSG(SEEN),
         F_STRUCT(envmove_msg, seen, seen_fields),
-        F_OPTIONAL_IF(envmove_msg, more, F_CUSTOM(envmove_msg, seen, write_ages, read_ages),
-            F_OPTIONAL_IF(envmove_msg, large,
-                F_CUSTOM(envmove_msg, seen, write_further, read_further))))));
+        F_CUSTOM(envmove_msg, seen, write_ages, read_ages),
+        F_CUSTOM(envmove_msg, seen, write_further, read_further))));
 /* clang-format on */
 
 int envmove_encode(const struct envmove_msg *m, uint8_t *out, size_t cap)
 {
-    struct envmove_msg look;
-    if (m->kind != ENVMOVE_MSG_LOOK)
-        return codec_encode(&message_codec, m, out, cap);
-
-    look = *m;
-    look.move.b[0] = m->large ? ENVMOVE_SEEN_LARGE : m->more ? ENVMOVE_SEEN_MORE : 0;
-    return codec_encode(&message_codec, &look, out, cap);
+    return codec_encode(&message_codec, m, out, cap);
 }
 
 int envmove_decode(struct envmove_msg *m, const uint8_t *data, size_t len)
 {
-    int err = codec_decode(&message_codec, m, data, len);
-    if (m->kind == ENVMOVE_MSG_LOOK) {
-        m->more = m->move.b[0] >= ENVMOVE_SEEN_MORE;
-        m->large = m->move.b[0] >= ENVMOVE_SEEN_LARGE;
-    }
-    return err;
+    return codec_decode(&message_codec, m, data, len);
 }
 
 /* ---- records ---- */

@@ -274,7 +274,7 @@ static void unknown_there(struct handovers *s, vi_time now, struct handover *h)
 }
 
 /* The source repeats MEMORY and ACCEPT until READY comes. MEMORY has the guest's guarantee, so it
- * is worth waiting for, but the first release never sends it. */
+ * is worth waiting for, but the guest can do without it. */
 static void accepted(struct handovers *s, vi_time now, struct handover *h)
 {
     if (!h->compares && h->bare_accepts++ < BARE_ACCEPTS)

@@ -27,7 +27,7 @@
 /* most disks that migrate with a guest; a guest with more can't migrate */
 #define HANDOVER_DISKS       16
 #define HANDOVER_SECTORS_MAX ((uint64_t)1 << 40) /* a disk's size: 512 TiB */
-/* The most that an offer in one message has. Hosts that know no offer in parts take no more. */
+/* The most that an offer in one message has. A larger one goes in parts. */
 #define HANDOVER_SMALL_DESCRIPTION 900
 #define HANDOVER_SMALL_DISKS       4
 

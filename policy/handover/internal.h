@@ -48,7 +48,7 @@ enum msg {
     MSG_LOST,
     MSG_SYNCED,
     MSG_COMPLETE, /* these two are only for guests with disks */
-    MSG_MEMORY,   /* new since the previous release, which ignores it */
+    MSG_MEMORY,   /* what the guest has beside its description */
     MSG_PART,     /* of an offer that is too large for OFFER */
     MSG_UNABLE    /* the destination can't write its journal, so the source needn't wait */
 };

@@ -85,8 +85,8 @@ static void check(struct handovers *s, vi_time now, struct handover *h)
     handover_hv(s, h, HANDOVER_OP_QUERY);
 }
 
-/* A destination of the previous release ignores MEMORY. If the guest is rebooted there, it starts
- * with its present memory target. */
+/* If every MEMORY is lost, and the guest is rebooted there, it starts with its present memory
+ * target. */
 static void accept(struct handovers *s, struct handover *h)
 {
     handover_send(s, h, MSG_MEMORY);

@@ -7,8 +7,7 @@
 #include "peer/base/wire.h"
 #include "policy/handover/internal.h"
 
-/* Messages about a guest without disks have version 1, so that it can migrate to and from hosts
- * that know no other. */
+/* A message has VERSION_DISKS only if it is about disks. */
 #define VERSION       1
 #define VERSION_DISKS 2
 /* Only for records: what both sides know about the guest's memory follows, after its disks if it

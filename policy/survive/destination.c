@@ -53,9 +53,8 @@ static void judge(struct survive *s, struct replica *r, const struct invitation 
 static bool goes_on_waiting(struct survive *s, struct replica *r)
 {
     const struct invitation *v = standbys_of_host(r, &r->destination.of.host);
-    bool is_older = v && !vi_id_is_zero(&v->copy.id) && !v->swaps;
 
-    if (!successor_is_frozen(r) && (is_older || (v && v == standbys_holder(r)))) {
+    if (!successor_is_frozen(r) && v && v == standbys_holder(r)) {
         tell_handover(s, r, HANDOVER_EV_PROGRESS);
         r->destination.of = (struct survive_copy){0};
         return false;

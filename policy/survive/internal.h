@@ -75,7 +75,6 @@ struct invitation {
     bool doomed;  /* it goes when a quorum has answered since doomed_at */
     vi_time doomed_at;
     enum succession succession;
-    bool swaps; /* its host knows the rules of swap.c */
     /* Not 0: it is a migration's source, listed before it has a mirror. The guest waits for that.
      */
     vi_time awaited_until;
@@ -402,8 +401,6 @@ bool taker_claims(struct survive *s, struct replica *r, struct survive_entry *e)
 void taker_settled(struct survive *s, struct replica *r);
 
 /* swap.c */
-/* The standby that the guest can migrate to without a copy of its disks, or NULL. */
-const struct invitation *swap_partner(const struct replica *r);
 /* Decides how that handover, whose target has just been named, treats the disks. */
 void swap_plan(struct survive *s, struct replica *r, const struct handover_view *v);
 /* Does this standby of disks outlast the migration that is open? Does any? */

@@ -125,7 +125,7 @@ void replica_worked(struct survive *s, struct replica *r, int err, const char *w
 void replica_view(const struct survive *s, const struct replica *r, struct survive_view *out)
 {
     const struct invitation *best = r->failures ? NULL : standbys_best(r);
-    const struct invitation *partner = r->lack ? NULL : swap_partner(r);
+    const struct invitation *partner = r->lack ? NULL : standbys_holder(r);
     bool standby = r->note.role == SURVIVE_STANDBY;
 
     *out = (struct survive_view){

@@ -78,7 +78,6 @@ void invitation_answered(struct survive *s, const struct vi_id *from, const stru
         v->fitness = a->fitness;
         v->knows = a->stamp;
         v->off = a->off;
-        v->swaps = a->swaps;
         v->drained = a->drained;
         v->heard = s->now;
         memcpy(v->why, a->why, sizeof v->why);
@@ -152,9 +151,6 @@ static void check(struct survive *s, struct replica *r, struct invitation *v)
         reach(s, "survive.swapped");
     } else if (v->awaited_until && is_due(s, v->awaited_until)) {
         fail(s, r, v, "its copy wasn't ready in time after the guest had come from there");
-    } else if (r->note.off && !v->off && is_ready(v) && v->heard - r->off_since > s->cfg.tenure) {
-        v->whole = false;
-        fail(s, r, v, "it has an older Violin, which would start a guest that is off");
     } else if (!v->whole && (e->disks ? mirror >= SURVIVE_MIRROR_WHOLE : is_ready(v))) {
         v->whole = true;
         r->note.before = v->copy.host;
@@ -296,7 +292,7 @@ static void keep_destination(struct survive *s, struct replica *r)
 
     if (!destination && !has_failed)
         invite(s, r);
-    else if (destination && !destination->doomed && !destination->mirrored && destination->swaps &&
+    else if (destination && !destination->doomed && !destination->mirrored &&
              destination->fitness == SURVIVE_FIT)
         successor_begin(s, r, destination);
 }

@@ -35,15 +35,9 @@ bool survive_rides(const struct survive *s, const struct vi_id *handover, const 
 
 /* ---- the source, as long as it is the owner ---- */
 
-const struct invitation *swap_partner(const struct replica *r)
-{
-    const struct invitation *v = standbys_holder(r);
-    return v && v->swaps ? v : NULL;
-}
-
 void swap_plan(struct survive *s, struct replica *r, const struct handover_view *v)
 {
-    const struct invitation *partner = swap_partner(r);
+    const struct invitation *partner = standbys_holder(r);
     struct survive_facts now = {0};
 
     s->cfg.hooks.facts(s->cfg.hooks.arg, &r->note.entry.guest, &now);

@@ -50,7 +50,7 @@ struct survive_item {
     bool leaves; /* WRITE and JOIN: the owner shuts down, and needs the receiver until it is done */
     bool ails;   /* ANSWER and HERE: the witness renews, but can't store a takeover */
     bool rides;  /* TARGET: the migration uses the receiver's standby copy */
-    bool swaps;  /* TARGET: the sender's copy may stay as the standby. JOINED: it knows both. */
+    bool swaps;  /* TARGET: the sender's copy may stay as the standby. JOINED: always set. */
     bool awaited;  /* JOIN: the guest migrates to the receiver as soon as that is its standby */
     bool relieved; /* JOIN: a successor of the receiver is being filled */
     bool drained;  /* JOINED: it is CROWDED only for that, and would start the guest */

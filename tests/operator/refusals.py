@@ -360,8 +360,7 @@ def the_disk_is_outside_the_pool(case):
 
 @explains("would lose the .* snapshot", "snapshots would be lost", "lacks snapshots", "its snapshots need")
 def it_has_snapshots(case):
-    is_blamed_on_a_release = "older Violin" in case.command.error  # All hosts have the same.
-    return case.disk(lambda disk: disk.snapshots or disk.snapshot_count) and not is_blamed_on_a_release
+    return case.disk(lambda disk: disk.snapshots or disk.snapshot_count)
 
 
 @explains("may have a newer copy")

@@ -301,15 +301,6 @@ static void remove_env(struct daemon *d, const struct removal *order)
         rpc_answer_nothing(order->call);
 }
 
-/* An earlier release doesn't tell a member whether it takes part. */
-static bool takes_part(const struct roster *r, unsigned host)
-{
-    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
-        if (row->host == host && row->is.vcpus && vi_id_equal(&row->is.env, &r->question.env))
-            return true;
-    return r->host[host].takes_part;
-}
-
 /* A member that takes part, although the gossip hasn't said so yet; or NULL. */
 static const struct roster_host *unknown_participant(const struct roster *r, const struct env *e)
 {
@@ -317,7 +308,7 @@ static const struct roster_host *unknown_participant(const struct roster *r, con
         const struct roster_host *h = &r->host[i];
         bool is_other_member = !h->domain[0] && !vi_id_equal(&h->id, &r->self);
 
-        if (is_other_member && takes_part(r, i) && !envs_has_host(e, &h->id))
+        if (is_other_member && h->takes_part && !envs_has_host(e, &h->id))
             return h;
     }
     return NULL;

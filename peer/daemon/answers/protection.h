@@ -8,7 +8,7 @@
 
 #define PROTECTION_REHEARSALS 8 /* orders that are remembered, because they may be repeated */
 
-enum protection_reply { PROTECTION_SILENT, PROTECTION_ANSWERS, PROTECTION_OLDER };
+enum protection_reply { PROTECTION_SILENT, PROTECTION_ANSWERS };
 
 struct protection_host {
     struct vi_id id, after;

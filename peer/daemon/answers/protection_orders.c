@@ -5,15 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "gossip/member_meta.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/remote/choosing.h"
 #include "peer/daemon/remote/remote.h"
 
-#define GUESTS_NAMED      2 /* in a refusal */
-#define FIRST_WITH_CHOICE "0.6"
+#define GUESTS_NAMED 2 /* in a refusal */
 
 static void refuse_guests(const struct protection_survey *s, const struct env *e)
 {
@@ -57,33 +55,6 @@ static bool refuse_undecided(struct daemon *d, struct rpc_call *call, const stru
               "go on. See `violin status`",
               e->def.name);
     return true;
-}
-
-/* Release 0.2 says no version. Nor is that of a member known that this process has never heard. */
-static bool misreads_choice(struct daemon *d, const struct gossip_member *m)
-{
-    char version[MEMBER_VERSION_MAX + 1];
-
-    if (m->self || keyring_revoked(d->keyring, &m->id))
-        return false;
-    return member_meta_version(m, version) ? strverscmp(version, FIRST_WITH_CHOICE) < 0
-                                           : m->state == GOSSIP_ALIVE;
-}
-
-/* Such a host refuses the record, so it would go on protecting all of its guests, or none. */
-static bool refuse_older_host(struct daemon *d, struct rpc_call *call)
-{
-    struct gossip_member m;
-
-    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
-        if (misreads_choice(d, &m)) {
-            rpc_error(call, VI_EVERSION,
-                      "%s runs an older release, which protects either all guests of an "
-                      "environment or none: upgrade Violin there first",
-                      m.name);
-            return true;
-        }
-    return false;
 }
 
 /* What is promised of shared disks depends on the watchdogs of the hosts that have such guests. */
@@ -177,8 +148,6 @@ static void protect(struct daemon *d, struct rpc_call *call, const struct guest_
     plan.wanted =
         (struct env_protection){.on = true, .disks = disks == 1, .witnesses = (unsigned)witnesses};
     plan.wanted.chosen = chosen ? *chosen : e->protection.chosen;
-    if (plan.wanted.chosen.n && refuse_older_host(d, call))
-        return;
 
     if (!env_witnesses_valid(witnesses))
         rpc_error(call, VI_EINVAL, "`%u` is not a number of witnesses: use 3 or 5",
@@ -230,9 +199,6 @@ static void rehearses(const struct protection_survey *s)
             s->call, VI_ETIMEDOUT,
             "%s doesn't answer: `violin env protection` shows whether the rehearsal has begun",
             host);
-    else if (reply == PROTECTION_OLDER)
-        rpc_error(s->call, VI_EVERSION,
-                  "%s runs an older release, which protects no guest: upgrade Violin there", host);
     else if (s->host[0].refusal[0])
         rpc_error(s->call, VI_EREFUSED, "%s doesn't rehearse its death: %s", host,
                   s->host[0].refusal);

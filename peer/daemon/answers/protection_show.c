@@ -108,9 +108,6 @@ static void put_host(struct vi_writer *w, const struct protect_host *h, const st
 static void write_host(struct vi_writer *w, const struct protection_survey *s,
                        const struct protection_host *h)
 {
-    static const char *const replies[] = {[PROTECTION_SILENT] = "silent",
-                                          [PROTECTION_ANSWERS] = "answers",
-                                          [PROTECTION_OLDER] = "older version"};
     struct tally t = {0};
     for (unsigned i = 0; i < s->n_guests; i++)
         if (vi_id_equal(&s->guest[i].host, &h->id))
@@ -118,7 +115,7 @@ static void write_host(struct vi_writer *w, const struct protection_survey *s,
     vi_open_map(w);
     put_text(w, "host", net_member_name(s->d, &h->id));
     put_id(w, "id", &h->id);
-    put_text(w, "state", replies[h->reply]);
+    put_text(w, "state", h->reply == PROTECTION_ANSWERS ? "answers" : "silent");
     if (h->reply == PROTECTION_ANSWERS)
         put_host(w, &h->is, &t);
     vi_close(w);

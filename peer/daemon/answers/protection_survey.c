@@ -68,8 +68,6 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
     struct protection_survey *s = state;
     struct protection_host *h = &s->host[host];
     struct protection_page p;
-    if (err == VI_EUNSUPPORTED)
-        h->reply = PROTECTION_OLDER;
     if (err || protection_page_decode(&p, &h->after, bytes, len))
         return false;
 

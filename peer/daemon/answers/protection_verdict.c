@@ -26,9 +26,8 @@ static void list(struct host_list *l, struct daemon *d, const struct vi_id *host
 
 struct hosts {
     unsigned capable; /* of being witnesses */
-    struct host_list older;
     /* Of those that take part: */
-    struct host_list older_owners, silent, foreign, no_room, no_watchdog;
+    struct host_list silent, foreign, no_room, no_watchdog;
 };
 
 static void sort_host(const struct protection_survey *s, const struct env *e,
@@ -43,10 +42,8 @@ static void sort_host(const struct protection_survey *s, const struct env *e,
             no_room |= s->guest[i].is.no_room;
         }
     out->capable += h->reply == PROTECTION_ANSWERS;
-    if (h->reply == PROTECTION_OLDER)
-        list(&out->older, s->d, &h->id);
     if (part && (h->reply != PROTECTION_ANSWERS || h->refusal[0]))
-        list(h->reply == PROTECTION_OLDER ? &out->older_owners : &out->silent, s->d, &h->id);
+        list(&out->silent, s->d, &h->id);
     if (no_room)
         list(&out->no_room, s->d, &h->id);
     if (owns && h->reply == PROTECTION_ANSWERS && !h->is.watchdog)
@@ -64,19 +61,14 @@ static void say_missing(struct protection_verdict *v, const struct hosts *h, uns
 {
     if (h->capable < ENV_WITNESSES)
         snprintf(v->missing[v->n_missing++], PROTECTION_LINE,
-                 "protection waits for %d hosts that can be witnesses, and has %u: %s%s",
-                 ENV_WITNESSES, h->capable,
-                 h->older.n
-                     ? "upgrade Violin on "
-                     : "add a host or bring one back; it needs no Xen with `hypervisor = \"none\"`",
-                 h->older.text);
+                 "protection waits for %d hosts that can be witnesses, and has %u: add a host or "
+                 "bring one back; it needs no Xen with `hypervisor = \"none\"`",
+                 ENV_WITNESSES, h->capable);
     else if (h->capable < needed)
         snprintf(v->missing[v->n_missing++], PROTECTION_LINE,
-                 "only %u hosts can be witnesses, and %u were ordered: add or upgrade hosts, or "
+                 "only %u hosts can be witnesses, and %u were ordered: add hosts, or "
                  "use `--witnesses 3`",
                  h->capable, needed);
-    misses(v, &h->older_owners, "an older release runs on",
-           ", and protects no guest: upgrade Violin there, or migrate the guests away");
     misses(v, &h->silent, "nothing is known of the guests on", ": see `violin status` there");
     misses(v, &h->foreign, "guests in other domains are not protected, as on",
            ": bring them home with `violin env move` there");

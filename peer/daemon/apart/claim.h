@@ -67,7 +67,6 @@ extern const struct codec claim_record_codec, claim_question_codec, claim_answer
 enum claim_standing {
     STANDING_UNKNOWN,
     STANDING_CLEAR,
-    STANDING_OLDER,     /* it doesn't know the question */
     STANDING_UNDECIDED, /* it has no rival, but waits for an operator */
     STANDING_SETTLES,   /* each rival yields, or is yielded to */
     STANDING_TWICE,     /* the other rivals are twins */

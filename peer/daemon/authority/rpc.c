@@ -7,7 +7,6 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
-#include "gossip/member_meta.h"
 #include "peer/base/text.h"
 
 static const char *issuer_of(struct daemon *d, const struct cert *c)
@@ -111,26 +110,6 @@ void authority_do_revocations(struct daemon *d, struct rpc_call *call)
     rpc_end(call);
 }
 
-/* Names the members that don't know DELEGATION_NO_ENV. */
-static void warn_of_older(struct daemon *d, struct vi_writer *w)
-{
-    char version[MEMBER_VERSION_MAX + 1], names[200] = "", warning[1][400];
-    struct gossip_member m;
-
-    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
-        if (!m.self && !keyring_revoked(d->keyring, &m.id) &&
-            (!member_meta_version(&m, version) || strverscmp(version, "0.4") < 0))
-            vi_text_item(names, sizeof names, ", ", "%s", m.name);
-
-    snprintf(
-        warning[0], sizeof warning[0],
-        "hosts of an older release ignore the withdrawal, so their guests can still be removed: "
-        "upgrade %s",
-        names);
-    if (names[0])
-        put_texts(w, "warnings", warning, 1);
-}
-
 void authority_do_delegate(struct daemon *d, struct rpc_call *call)
 {
     char who[128], text[64], why[400] = "";
@@ -162,8 +141,6 @@ void authority_do_delegate(struct daemon *d, struct rpc_call *call)
 
     struct vi_writer *w = rpc_begin_map(call);
     put_id(w, "peer", &peer);
-    if (no_env || !caps)
-        warn_of_older(d, w);
     rpc_end(call);
 }
 

@@ -127,7 +127,7 @@ static void judge_absent(struct backup_job *j, const struct roster *r, const cha
     char id[VI_ID_TEXT];
 
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
-        if (!h->domain[0] && (h->reply == ROSTER_SILENT || h->reply == ROSTER_ABSENT))
+        if (!h->domain[0] && h->reply != ROSTER_ANSWERS && h->reply != ROSTER_UNKNOWN)
             restore_obstacle(
                 j, VI_ESTATE,
                 "%s %s, and may have the last copy of the lost disk %s: bring it back, "

@@ -57,11 +57,10 @@ static bool has_node(const struct roster *r, const struct env *e, int number)
 }
 
 /* Once an environment has a template, its guests of such names are nodes, even if a row doesn't
- * say so. The same holds for one that is being made, and on a host of an earlier release. */
-static bool may_be_node(const struct roster *r, const struct roster_row *row, const struct env *its)
+ * say so. The same holds for one that is being made. */
+static bool may_be_node(const struct roster_row *row, const struct env *its)
 {
-    return row->is.node || its->template.len || r->host[row->host].leaves_no_trails ||
-           !strcmp(row->is.state, "paused");
+    return row->is.node || its->template.len || !strcmp(row->is.state, "paused");
 }
 
 /* Another domain's guests have names of their own. */
@@ -73,7 +72,7 @@ static bool is_in_the_way(const struct roster *r, const struct roster_row *row,
 
     return is_wanted(w, number) && vi_id_is_zero(&row->is.gone_to) && its && !its->removed &&
            abroad_is_ours(r->arg, its) &&
-           (strcmp(its->def.name, w->env) != 0 || !may_be_node(r, row, its)) &&
+           (strcmp(its->def.name, w->env) != 0 || !may_be_node(row, its)) &&
            !has_node(r, envs_by_name(r->arg, w->env), number);
 }
 

@@ -192,7 +192,7 @@ static bool job(void *arg, const struct vi_id *uuid, char *why, size_t cap)
     return waits_for_job(arg, uuid) && host_job_admit(arg, move_of(uuid), why, cap) != 0;
 }
 
-/* A lead doesn't know of an edit that came after its look, nor of any if its release is earlier. */
+/* A lead doesn't know of an edit that came after its look. */
 static bool is_hindered(const struct daemon *d, const struct hv_guest *g)
 {
     return obstacles_transient(&g->obstacles) || handover_awaits_scan(d, g) || is_edited(d, g) ||

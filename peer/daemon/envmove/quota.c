@@ -69,8 +69,7 @@ struct round {
     struct vi_id hosts[HOSTS_MOST];
 };
 
-/* The question is the home domain's id. One more byte asks for the number of guests, too: earlier
- * releases know neither. */
+/* The question is the home domain's id. One more byte asks for the number of guests, too. */
 static const struct codec use_codec =
     CODEC(holding, CALL_BODY_MAX,
           F_TUPLE(F_UINT(holding, use.kb, KB_MOST), F_UINT(holding, use.pct, 1 << 22),
@@ -281,7 +280,7 @@ int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, siz
         return c.state == CLAIM_GRANTED ? 0 : CALL_LATER;
     if (c.state == CLAIM_UNSURE)
         return vi_fail(VI_ETIMEDOUT, why, cap,
-                       "%s stays off: a host of %s is silent or runs an older release, so the "
+                       "%s stays off: a host of %s is silent, so the "
                        "limits can't be checked",
                        s.kept->is.name, d->me.cert.domain);
     return vi_fail(VI_EREFUSED, why, cap,
@@ -346,9 +345,8 @@ int quotas_may_make(struct daemon *d, const struct vi_id *guest, const struct en
     if (c.state <= CLAIM_GRANTED)
         return c.state == CLAIM_GRANTED ? 0 : CALL_LATER;
     if (c.state == CLAIM_UNSURE)
-        return vi_fail(
-            VI_ETIMEDOUT, why, cap,
-            "one of its hosts is silent or runs an older release, so the limits can't be checked");
+        return vi_fail(VI_ETIMEDOUT, why, cap,
+                       "one of its hosts is silent, so the limits can't be checked");
     return refuse_making(&trust->limits, &c.total, why, cap);
 }
 

@@ -176,7 +176,8 @@ void envmove_explain(struct daemon *d, struct vi_writer *w, const struct env *e)
 
 struct move_order {
     unsigned what;
-    struct vi_id move, env, domain;
+    struct vi_id move, env;
+    struct vi_id domain; /* ENVMOVE_ASK_SHOW: any but zero */
 };
 
 /* The answer to ENVMOVE_ASK_SHOW. The other orders are answered with nothing. */
@@ -211,19 +212,13 @@ static bool find_lead(struct daemon *d, const struct vi_id *id, struct envmove_v
     return false;
 }
 
-/* An earlier release leaves `domain` zero in its question, and reads no greater numbers than it
- * knows. */
-static int show(const struct envmove_view *v, bool older, uint8_t *out)
+static int show(const struct envmove_view *v, uint8_t *out)
 {
     struct move_shown s = {.over = v->over,
                            .moved = count(v, ENVMOVE_MOVED),
                            .left = count(v, ENVMOVE_LEFT),
                            .of = v->n};
-    if (older && s.of > ENVMOVE_GUESTS_BEFORE) {
-        s.moved = s.moved * ENVMOVE_GUESTS_BEFORE / s.of;
-        s.left = (s.left * ENVMOVE_GUESTS_BEFORE + s.of - 1) / s.of;
-        s.of = ENVMOVE_GUESTS_BEFORE;
-    }
+
     snprintf(s.phase, sizeof s.phase, "%s", envmove_phase_text(v->phase));
     snprintf(s.why, sizeof s.why, "%s", v->why);
     return encode_as(move_shown, &s, out, CALL_BODY_MAX);
@@ -254,7 +249,7 @@ int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_
 
     bool leads = find_lead(d, &o.move, &v);
     if (o.what == ENVMOVE_ASK_SHOW)
-        return leads ? show(&v, vi_id_is_zero(&o.domain), out) : VI_ENOTFOUND;
+        return leads ? show(&v, out) : VI_ENOTFOUND;
     if (!may_order(d, from) && !is_own_recall(d, from, &o.move, leads ? &v.env : &o.env))
         return VI_EAUTH;
     if (o.what == ENVMOVE_ASK_START && leads)

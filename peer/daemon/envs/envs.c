@@ -448,26 +448,17 @@ void envs_resign(struct daemon *d, bool all)
     envs_changes_resign(d, all);
 }
 
-/* Is there room for one more environment, here and on hosts of the previous release? */
 static bool has_room(struct daemon *d, char *why, size_t cap)
 {
-    const char *older;
     unsigned n = 0;
+
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
         n++;
-    if (n >= ENV_MAX) {
+    if (n >= ENV_MAX)
         snprintf(why, cap,
                  "there are %d environments, which is the most: remove one that you don't need",
                  ENV_MAX);
-        return false;
-    }
-    older = n < ENV_MAX_BEFORE ? NULL : d->envs->hooks->older_host(d);
-    if (older)
-        snprintf(why, cap,
-                 "there are %u environments, and %s knows %d at most, because it runs an older "
-                 "release: upgrade that host, or remove an environment that you don't need",
-                 n, older, ENV_MAX_BEFORE);
-    return !older;
+    return n < ENV_MAX;
 }
 
 /* Can an environment with these settings be created? */

@@ -110,8 +110,6 @@ struct envs_hooks {
     void (*away)(struct daemon *d);
     /* Has this host guests of it that its home may not take away, even if they are off? */
     bool (*withholds)(const struct daemon *d, const struct vi_id *env);
-    /* The name of a living member that runs the previous release, or NULL. */
-    const char *(*older_host)(struct daemon *d);
     /* Sets its priority, or adds or removes a rule. Returns 0, or a vi_err with why. */
     int (*set_rules)(struct daemon *d, struct env *e, const struct env_value *v, char *why,
                      size_t cap);

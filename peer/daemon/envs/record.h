@@ -58,7 +58,6 @@
 #define ENV_NAME_MAX      32 /* with NUL; letters, digits, . _ - ; begins with a letter or digit */
 #define ENV_DOMAIN_MAX    64
 #define ENV_MAX           512 /* environments that a host knows, and that a domain may have */
-#define ENV_MAX_BEFORE    64  /* the same for the previous release */
 #define ENV_SHARES_MAX    10000
 #define ENV_BANDWIDTH_MAX 100000
 #define ENV_RECORD_MAX    880 /* bytes of any record; fits the gossip's store */

@@ -128,7 +128,6 @@ int gains_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body
     if (decode_as(gain_message, &m, body, len))
         return VI_EPROTO;
 
-    /* Not VI_EREFUSED, by which an earlier release of another domain is known. */
     const struct env *e = envs_by_id(d, &m.env);
     if (!may_send(d, from, e, &m))
         return VI_EAUTH;

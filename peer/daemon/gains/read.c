@@ -52,11 +52,9 @@ struct reading_round {
     struct vi_id host[ENV_PARTICIPANTS + 1];
 };
 
-static void note_lack(struct reading_round *r, const struct vi_id *host, int err)
+static void note_silence(struct reading_round *r, const struct vi_id *host)
 {
-    bool is_older = err == VI_EUNSUPPORTED || err == VI_EREFUSED; /* see net_gate_call() */
-
-    r->is.lack = is_older ? GAIN_OLDER : GAIN_SILENT;
+    r->is.lack = GAIN_SILENT;
     snprintf(r->is.host, sizeof r->is.host, "%s", net_member_name(r->d, host));
     vi_text_make_printable(r->is.host);
 }
@@ -76,7 +74,7 @@ static bool take_reading(void *state, unsigned host, int err, const uint8_t *bod
     struct gain_reading one;
 
     if (err || (err = decode_as(gain_reading, &one, body, len)))
-        note_lack(r, &r->host[host], err);
+        note_silence(r, &r->host[host]);
     else
         shares_add(&r->is.all, &one);
     return false;
@@ -117,7 +115,7 @@ static void begin_round(struct daemon *d, struct reading_round *r, const struct 
     r->d = d;
     r->is = *is;
     if (may_be_here && gains_read(d, e, is->span_s, &r->is.all))
-        note_lack(r, &d->me.id, VI_EAGAIN);
+        note_silence(r, &d->me.id);
     gather_begin(r, e ? list_hosts(r, e) : 0);
 }
 

@@ -43,8 +43,7 @@ static bool send_report(struct daemon *d, const struct vi_id *to, const struct g
     return false;
 }
 
-/* may_stay: a host of the home measures by itself if the representative is silent, or of an earlier
- * release. */
+/* may_stay: a host of the home measures by itself if the representative is silent. */
 static void report(struct daemon *d, const struct env *e, const struct gain_message *m,
                    bool may_stay)
 {

@@ -56,7 +56,7 @@ struct tally_round {
     unsigned span_s;
 
     struct gain_reading all;
-    enum gain_state lack; /* GAIN_SILENT or GAIN_OLDER; 0: all have answered */
+    enum gain_state lack; /* GAIN_SILENT, or 0: all have answered */
     char host[GAIN_HOST]; /* one that hasn't */
 };
 

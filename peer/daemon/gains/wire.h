@@ -55,7 +55,7 @@ enum gain_state {
     GAIN_IDLE,
     GAIN_ENDED,
     GAIN_SILENT,
-    GAIN_OLDER,
+    GAIN_REFUSED, /* only read: it means the same as SILENT */
     GAIN_UNSETTLED,
     GAIN_RESTARTED
 };
@@ -67,7 +67,7 @@ struct gain {
     char domain[GAIN_NAME]; /* where it went; "": its guests migrated within a domain */
     double before, expected, measured;
     unsigned span_s;     /* of the measurement */
-    char who[GAIN_HOST]; /* MEASURED: the slowest guest. SILENT, OLDER: the host. */
+    char who[GAIN_HOST]; /* MEASURED: the slowest guest. SILENT, REFUSED: the host. */
 };
 
 struct gain_list {

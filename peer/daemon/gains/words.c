@@ -14,14 +14,14 @@ static const struct {
     [GAIN_IDLE] = {"idle", "its guests were idle"},
     [GAIN_ENDED] = {"ended", "its guests had ended"},
     [GAIN_SILENT] = {"silent", "did not answer"},
-    [GAIN_OLDER] = {"older", "runs an earlier release"},
+    [GAIN_REFUSED] = {"silent", "did not answer"},
     [GAIN_UNSETTLED] = {"unsettled", "its guests migrated or restarted again"},
     [GAIN_RESTARTED] = {"restarted", "Violin was restarted on the host that measured"},
 };
 
 static bool names_host(const struct gain *g)
 {
-    return g->state == GAIN_SILENT || g->state == GAIN_OLDER;
+    return g->state == GAIN_SILENT || g->state == GAIN_REFUSED;
 }
 
 static void add_result(const struct gain *g, char out[GAIN_TEXT])

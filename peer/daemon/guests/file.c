@@ -202,8 +202,7 @@ int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t
 
 static void ask(struct file_job *j);
 
-/* A host of an older release doesn't know the question, and refuses it from another domain. So
- * does any source until gossip tells it that this host takes part. */
+/* A source refuses the question until gossip tells it that this host takes part. */
 static void fetch_ended(struct file_job *j, int err)
 {
     bool final = !err || err == VI_ENOTFOUND || err == VI_EUNSUPPORTED ||

@@ -29,7 +29,6 @@ struct whose_wanted {
 struct whose_round {
     bool unsure; /* a host doesn't know yet which guests it has */
     unsigned n_guests, n_peers;
-    unsigned open; /* gatherings: its own, and one for each host of the previous release */
     struct vi_id guest[WHOSE_GUESTS], peer[POLICY_PEERS];
     vi_time asked_at[POLICY_PEERS];
 };

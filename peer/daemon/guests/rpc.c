@@ -687,7 +687,7 @@ static void on_file(void *arg, int err, const char *detail, const char *text)
     else if (guests_is_ours(s->d, &s->guest))
         rpc_error(s->call, VI_ENOTFOUND,
                   "no file has come with %s: its first host couldn't tell which file in /etc/xen "
-                  "describes it, or ran an older Violin",
+                  "describes it",
                   s->name);
     else
         rpc_error(s->call, err, "the file of %s isn't known: %s", s->name, detail);

@@ -246,13 +246,10 @@ struct asked {
     vi_time at;
 };
 
-/* Ends the round if that was its last gathering. */
-static void end_gathering(struct daemon *d)
+static void end_round(struct daemon *d)
 {
     struct whose_round *r = &d->guests->round;
     bool again = r->unsure;
-    if (--r->open)
-        return;
 
     for (unsigned i = 0; i < r->n_guests; i++) {
         struct whose_wanted *w = wanted_of(d, &r->guest[i], false);
@@ -285,43 +282,12 @@ static void note(struct daemon *d, const struct asked *q, const struct whose_fou
     w->same = vi_id_equal(&f->uuid, &w->guest);
 }
 
-/* A host of the previous release describes itself, and doesn't tell which guests it keeps. */
-static void on_older_host(struct places_hosts *v)
-{
-    const struct places_host *x = &v->view[0];
-    struct daemon *d = v->d;
-    struct whose_round *r = &d->guests->round;
-    r->unsure |= !x->known;
-    for (unsigned i = 0; i < r->n_guests; i++) {
-        struct whose_wanted *w = wanted_of(d, &r->guest[i], false);
-        for (unsigned k = 0; w && k < x->n; k++) {
-            const struct hostview_guest *g = &x->guest[k];
-            struct vi_id its = whose_named(&g->env, g->name);
-            struct whose_found f = {.state = WHOSE_RUNS, .uuid = g->uuid};
-            if (g->running && (vi_id_equal(&g->uuid, &w->guest) || vi_id_equal(&its, &w->named)))
-                note(d, v->arg, &f, 0, w);
-        }
-    }
-    end_gathering(d);
-}
-
-static bool ask_older_host(struct daemon *d, const struct asked *q)
-{
-    if (places_hosts_ask_one(d, &q->peer, on_older_host, q, sizeof *q))
-        return false;
-
-    d->guests->round.open++;
-    return true;
-}
-
 static bool take_answer(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
     struct daemon *d = *(struct daemon **)state;
     struct whose_round *r = &d->guests->round;
     struct asked q = {r->peer[host], r->asked_at[host]};
     struct whose_answer a = {0};
-    if (err == VI_EUNSUPPORTED && ask_older_host(d, &q))
-        return false;
 
     r->unsure |= err == VI_EAGAIN || err == VI_ETIMEDOUT || err == VI_EUNSUPPORTED;
     if (!err && decode_as(whose_answer, &a, body, len) == 0 && a.n == r->n_guests)
@@ -355,7 +321,7 @@ static int ask_whose(void *state, unsigned host, struct vi_id *to, uint8_t out[C
 
 static void all_have_answered(void *state)
 {
-    end_gathering(*(struct daemon **)state);
+    end_round(*(struct daemon **)state);
 }
 
 static const struct gather_kind whose_gathering = {.method = CALL_WHOSE,
@@ -426,10 +392,9 @@ static void choose_peers(struct daemon *d, struct whose_round *r)
 static void begin_round(struct daemon *d, struct whose_round *r)
 {
     struct daemon **state = gather_new(d->gathers, &whose_gathering);
-    r->open = 1;
     if (!state) {
         r->unsure = true;
-        end_gathering(d);
+        end_round(d);
         return;
     }
 

@@ -107,7 +107,7 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
     if (!w || hv_description_decode(&w->description, guest->description, guest->description_len) ||
         !vi_id_equal(&w->description.uuid, &guest->uuid)) {
         free(w);
-        ev.why = PHRASE_UNREADABLE;
+        ev.why = "the guest's description can't be read";
         (void)handovers_step(d->handovers, daemon_now(), &ev);
         return;
     }

@@ -1,9 +1,6 @@
 /* The memory and the CPU weight with which a guest arrives. */
 #include "peer/daemon/handover/internal.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "peer/common/keeper/settings.h"
 
 static uint64_t at_most(uint64_t kb, uint64_t most)
@@ -29,35 +26,10 @@ static void take_rest(struct hv_description *desc, const struct handover_guest *
     hv_options_add(desc->options, g->options);
 }
 
-static bool observes(struct daemon *d, const struct vi_id *host)
-{
-    struct gossip_summary s;
-    struct policy_load l;
-    return gossip_summary_get(d->gossip, daemon_now(), host, &s) &&
-           !policy_summary_decode(&l, s.bytes, s.len) && l.observes && !l.paused;
-}
-
-/* It tells only the present memory and weight, which are the operator's unless its policy acts. */
-static void take_from_earlier_release(struct daemon *d, struct hv_description *desc,
-                                      const struct vi_id *from)
-{
-    char own[64];
-
-    if (observes(d, from)) {
-        snprintf(own, sizeof own, HV_OPTION_OWN_KB "%llu\n", (unsigned long long)desc->wanted_kb);
-        (void)hv_options_add(desc->options, own);
-    } else if (desc->weight != HV_WEIGHT) {
-        desc->weight = HV_WEIGHT;
-        daemon_record(d, EVENT_OF_GUEST, desc->name, HOST_WEIGHT_LOST, desc->name, desc->name);
-    }
-}
-
 void handover_allot(struct daemon *d, struct hv_description *desc, const struct handover_guest *g,
                     const struct vi_id *from)
 {
     take_rest(desc, g);
-    if (!strstr(desc->options, HV_OPTION_OWN_KB))
-        take_from_earlier_release(d, desc, from);
     if (!net_is_member(d, from)) { /* only that was held against its lease */
         desc->wanted_kb = at_most(desc->wanted_kb, desc->target_kb);
         guest_set_hosts_own(desc->options, false); /* or it could pass for one of this domain */

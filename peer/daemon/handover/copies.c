@@ -27,7 +27,7 @@
 #define ASK_AGAIN  VI_SEC
 #define GONE_FOR   (3 * VI_SEC)  /* a guest that reboots is gone for a moment */
 #define BACK_MOST  (15 * VI_MIN) /* its host was rebooted */
-#define CLASH_MOST (15 * VI_SEC) /* with the previous release, which answers no questions */
+#define CLASH_MOST (15 * VI_SEC) /* with a host that answers no questions */
 #define TOLD_FOR   (5 * VI_SEC)  /* the host of a copy asks again every second */
 
 static struct conflict *conflict_of(struct daemon *d, const struct vi_id *guest, bool make)
@@ -275,9 +275,8 @@ struct asking {
     struct conflict *cf;
 };
 
-/* The previous release doesn't know the question, and a host of another domain doesn't ask or
- * answer it. What it states must do. If it states nothing, it may still have a guest that this host
- * gave away, and only an operator knows. */
+/* A host of another domain doesn't ask or answer the question. What it states must do. If it states
+ * nothing, it may still have a guest that this host gave away, and only an operator knows. */
 static void guess(struct daemon *d, struct conflict *cf, const struct hv_guest *g,
                   struct whose_found *f)
 {
@@ -357,7 +356,7 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
     cf->silent = err == VI_ETIMEDOUT;
     if (!cf->used || !g)
         return;
-    if (err == VI_EUNSUPPORTED || err == VI_EREFUSED || (err && !host_copy(d, &g->uuid)))
+    if (err == VI_EREFUSED || (err && !host_copy(d, &g->uuid)))
         guess(d, cf, g, &a.guest[0]);
     else if (err || decode_as(whose_answer, &a, body, len) || a.n != 1) {
         cf->gone = 0;

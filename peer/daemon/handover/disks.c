@@ -78,9 +78,9 @@ void handover_disk_learn(struct daemon *d, const struct handover_effect *fx)
 
 /* ---- at the destination: may they come? ---- */
 
-/* An older source doesn't tell whether the guest has seen a write cache. One that hasn't sends no
- * flushes, and a pool would lose its writes. A file always shows a cache, and a guest that boots or
- * is PV asks again. */
+/* A wish without a demand doesn't tell whether the guest has seen a write cache. One that hasn't
+ * sends no flushes, and a pool would lose its writes. A file always shows a cache, and a guest that
+ * boots or is PV asks again. */
 static bool may_never_flush(const struct handover_guest *g, const struct handover_disk *k)
 {
     struct hv_description desc;

@@ -588,7 +588,6 @@ void handover_turn(struct daemon *d, vi_time now)
         if (fx->guest) {
             guest = *fx->guest;
             copy.guest = &guest;
-            handover_explain_refusal(copy.role, &guest, copy.why);
         }
         perform(d, &copy);
     }

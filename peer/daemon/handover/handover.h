@@ -138,8 +138,8 @@ void handover_drop_peer(struct daemon *d, const struct vi_id *peer);
 bool handover_owes(const struct daemon *d, const struct vi_id *peer);
 /* The same, or the peer may still wait for the confirmation of an abort that has ended here. */
 bool handover_may_be_asked_by(const struct daemon *d, const struct vi_id *peer);
-/* KiB of memory that a guest which Violin made starts with after a reboot. A host of the previous
- * release doesn't say it; then it is half of the guest's maximum, as `env create` gives it. */
+/* KiB of memory that a guest which Violin made starts with after a reboot. If MEMORY was lost, it
+ * is half of the guest's maximum, as `env create` gives it. */
 uint64_t handover_boot_kb(const struct hv_description *d, const struct handover_guest *g);
 
 /* rounds.c: host_hooks.copied */

@@ -28,7 +28,6 @@ enum copy_gap {
     GAP_NONE,
     GAP_NOT_WHOLE, /* for those below, the destination can't be made the standby first */
     GAP_CANNOT_STAY,
-    GAP_OLDER,
     GAP_SALVAGE,
     GAP_OFF
 };
@@ -190,10 +189,6 @@ void handover_end_beginning(struct daemon *d, const struct vi_id *guest, const c
 /* A failed handover ends only when its destination has answered, and the guest's next migration may
  * have begun by then. Whoever waits for that one must not take this failure for its result. */
 bool handover_is_superseded(const struct daemon *d, const struct handover_effect *ended);
-/* The previous release can't read a description that has options, and doesn't say more than that.
- * This makes `why` say what the reason is. */
-void handover_explain_refusal(enum handover_role role, const struct handover_guest *g,
-                              char why[HANDOVER_WHY]);
 
 /* off.c */
 /* Fills in all of the offer but its disks, and `desc`. Returns 0, or an error with a static
@@ -273,7 +268,7 @@ bool handover_peer_is_absent(const struct daemon *d, const struct handover_view 
 
 /* second_copy.c */
 /* Call it when the handover has just begun here. */
-void second_copy_judge(struct daemon *d, const struct vi_id *id, bool to_older);
+void second_copy_judge(struct daemon *d, const struct vi_id *id);
 /* Until when its disks have no second copy, and why; NULL: they keep it, or aren't protected. */
 const char *second_copy_gap(const struct daemon *d, const struct vi_id *id);
 

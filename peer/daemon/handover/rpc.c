@@ -150,12 +150,10 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
                       bool with_lost)
 {
     bool source = v->role == HANDOVER_SOURCE;
-    char id[VI_ID_TEXT], uuid[VI_UUID_TEXT], why[HANDOVER_WHY];
-    const char *peer = net_member_name(d, &v->peer);
+    char id[VI_ID_TEXT], uuid[VI_UUID_TEXT];
+    const char *peer = net_member_name(d, &v->peer), *why = v->why;
     const struct moved *m = moved_of(d, v);
     uint64_t bytes = m ? m->bytes : handover_bytes(d, &v->id);
-    memcpy(why, v->why, sizeof why);
-    handover_explain_refusal(v->role, v->guest, why);
     vi_open_map(w);
     put_text(w, "id", vi_id_format(&v->id, id));
     put_text(w, "guest", v->guest->name);

@@ -8,7 +8,6 @@ static const char *const gap_texts[] = {
     [GAP_NOT_WHOLE] = "until they are at the destination, because its standby isn't ready",
     [GAP_CANNOT_STAY] = "until a new standby is whole, because a qcow2 file or a partition can't "
                         "stay behind as one",
-    [GAP_OLDER] = "until a new standby is whole, because the destination has an older Violin",
     [GAP_SALVAGE] = "until a new standby is whole, because they are salvaged",
     [GAP_OFF] = "until a new standby is whole, because the guest is off"};
 
@@ -22,7 +21,7 @@ static bool can_stay(struct daemon *d, const struct handover_guest *g)
     return true;
 }
 
-void second_copy_judge(struct daemon *d, const struct vi_id *id, bool to_older)
+void second_copy_judge(struct daemon *d, const struct vi_id *id)
 {
     struct transit *t = handover_transit(d, id);
     struct survive_view replica;
@@ -36,8 +35,6 @@ void second_copy_judge(struct daemon *d, const struct vi_id *id, bool to_older)
         t->gap = GAP_OFF;
     else if (t->wish.salvage)
         t->gap = GAP_SALVAGE;
-    else if (to_older)
-        t->gap = GAP_OLDER;
     else if (!can_stay(d, v.guest))
         t->gap = GAP_CANNOT_STAY;
     else if (!survive_has_standby(replica.entry))

@@ -15,17 +15,10 @@
 #include "peer/daemon/handover/scans.h"
 #include "peer/daemon/host/gone.h"
 
-#define OLDER_DISKS_MAX 8 /* of all kinds, in a description that a released host can read */
-
-#define OLDER_SECTORS_MAX ((uint64_t)1 << 32)
-
-/* Bits of the answer to CALL_OFFERS, which is empty in older releases. */
-#define TAKES_OFF       1
-#define TAKES_DEMANDS   2 /* and disks above OLDER_SECTORS_MAX */
-#define TAKES_SNAPSHOTS 4
-#define HAS_POOL        8 /* it takes a wish without a demand for that of an older release */
-#define KEEPS_LOCKS     64
-#define KEEPS_SNAPSHOTS 16 /* in a standby copy, too */
+/* The bits of the answer to CALL_OFFERS. Every host sets those of TAKES_ALL: it takes guests that
+ * are off or locked, and disks with demands or snapshots. */
+#define TAKES_ALL 0x57
+#define HAS_POOL  0x08
 
 static const char too_many_questions[] =
     "too many questions to other hosts are under way; try again soon";
@@ -38,9 +31,8 @@ struct beginning {
     char reason[POLICY_TEXT];
     struct handover_wish wish;
     enum handover_off off;
-    bool to_older;   /* the destination has a release that doesn't swap with a standby */
-    bool small_only; /* the destination takes no offer in parts */
-    bool takes_demands, takes_snapshots, keeps_snapshots, has_pool, keeps_locks, silent;
+    int unanswered;  /* the error of CALL_OFFERS; 0: the destination has answered */
+    bool lacks_pool; /* so it has said */
     bool given_up;   /* it is off the list, and only awaits the answers to its questions */
     uint64_t own_kb; /* 0: as in the list of guests */
     struct hv_description description;
@@ -79,7 +71,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
 static void begun(struct beginning *b, const struct vi_id *id)
 {
     handover_reason(b->d, id, b->reason, !b->call, &b->wish);
-    second_copy_judge(b->d, id, b->to_older);
+    second_copy_judge(b->d, id);
     if (b->call)
         answer(b->d, b->call, id, &b->guest);
     LIST_REMOVE(b, link);
@@ -128,7 +120,7 @@ int handover_complete(struct daemon *d, struct hv_description *desc, const char 
         desc->vifs[i].environment = of ? of->def.id : (struct vi_id){0};
     }
 
-    /* The previous release refuses a description that has these. */
+    /* These travel beside the description, in MEMORY. */
     desc->boot_kb = desc->wanted_kb = 0;
     *why = "its description is larger than an offer can hold";
     if (envs_joined_by(d, have) && !hv_options_add(desc->options, HV_OPTION_ENVIRONMENTS "\n"))
@@ -159,31 +151,12 @@ int handover_offer_describe(struct daemon *d, const struct vi_id *uuid,
 {
     struct hv_description plain = *desc;
     d->streams->hooks->describe(d, uuid, &plain);
-    hv_options_split(plain.options, NULL, 0); /* the previous release would refuse them */
+    hv_options_split(plain.options, NULL, 0);
     return handover_describe(d, uuid, &plain, out, cap, why);
 }
 
-void handover_explain_refusal(enum handover_role role, const struct handover_guest *g,
-                              char why[HANDOVER_WHY])
-{
-    struct hv_description desc;
-    if (role != HANDOVER_SOURCE || strcmp(why, PHRASE_UNREADABLE) != 0 ||
-        hv_description_decode(&desc, g->description, g->description_len))
-        return;
-    if (storage_count(desc.disks, desc.n_disks))
-        snprintf(why, HANDOVER_WHY, "that host has an older Violin, which knows no shared disks");
-    else if (desc.n_disks > OLDER_DISKS_MAX)
-        snprintf(why, HANDOVER_WHY,
-                 "that host has an older Violin, which takes no guest with more than %d disks",
-                 OLDER_DISKS_MAX);
-    else if (desc.options[0])
-        snprintf(why, HANDOVER_WHY,
-                 "that host has an older Violin, which would lose its setting `%.*s`",
-                 (int)strcspn(desc.options, "="), desc.options);
-}
-
 /* Settings that a host may do without go beside the description. If there is no room for all of
- * them, they stay in it, unless that would keep the guest from the destination. */
+ * them, they stay in it. */
 static int describe(struct beginning *b, struct handover_guest *g, const char **why)
 {
     struct hv_description full = b->description;
@@ -199,7 +172,7 @@ static int describe(struct beginning *b, struct handover_guest *g, const char **
     hv_options_split(full.options, g->options + own, sizeof g->options - own);
     beside = strlen(g->options + own);
 
-    if (b->small_only || strlen(full.options) + beside == all)
+    if (strlen(full.options) + beside == all)
         return handover_offer_describe(b->d, &b->guest, &b->description, g->description,
                                        sizeof g->description, why);
     g->options[own] = '\0';
@@ -209,36 +182,21 @@ static int describe(struct beginning *b, struct handover_guest *g, const char **
 
 /* A guest that boots at the destination sees its cache, and a PV kernel asks again when it resumes.
  */
-static int set_demand(const struct beginning *b, struct handover_disk *k, char *why, size_t cap)
+static void set_demand(const struct beginning *b, struct handover_disk *k)
 {
-    const char *host = net_member_name(b->d, &b->peer);
-    char text[DISK_PROPERTIES_TEXT];
     struct disk_demand demand;
 
     disk_demand_read(k->wish, &demand);
     if (b->off || b->description.type == HV_PV)
         demand.has &= ~DISK_WRITE_THROUGH;
-    if (b->wish.keeps_thin && b->takes_demands)
+    if (b->wish.keeps_thin)
         demand.needs |= DISK_THIN;
     demand.needs &= b->wish.forced ? 0 : demand.has;
-    disk_demand_write(k->wish, sizeof k->wish, b->takes_demands ? demand : (struct disk_demand){0});
-    if (b->has_pool)
+    disk_demand_write(k->wish, sizeof k->wish, demand);
+
+    /* A pool assumes the worst of a disk whose wish has no demand. */
+    if (!b->lacks_pool)
         disk_demand_default(k->wish, sizeof k->wish, 0);
-
-    if (b->takes_demands || (!demand.needs && k->sectors <= OLDER_SECTORS_MAX))
-        return 0;
-    if (b->silent)
-        return vi_fail(VI_ETIMEDOUT, why, cap, "%s does not answer", host);
-
-    places_refused(b->d, &b->guest, &b->peer, "that host's Violin is too old for its disks");
-    if (k->sectors > OLDER_SECTORS_MAX)
-        return vi_fail(VI_EUNSUPPORTED, why, cap,
-                       "%s has an older Violin, which takes no disk above 2 TiB: upgrade it first",
-                       host);
-    return vi_fail(VI_EUNSUPPORTED, why, cap,
-                   "%s has an older Violin, which may not keep disk %s %s: upgrade it, or use "
-                   "`violin migrate --force`",
-                   host, k->name, disk_properties_text(demand.needs, text));
 }
 
 /* A protected guest may go on with its standby copy. The destination checks that this has them all.
@@ -257,17 +215,12 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
     if (here->snapshots > SNAPS_A_DISK) /* a revived copy may have those of two times */
         return vi_fail(VI_EUNSUPPORTED, why, cap, "disk %s has more than %d snapshots: remove some",
                        k->name, SNAPS_A_DISK);
-    if (b->silent)
-        return vi_fail(VI_ETIMEDOUT, why, cap, "%s does not answer", host);
 
     bool is_protected = host_guest_protected(b->d, &b->guest) || here->hold != DISK_FREE;
     bool may_ride = is_protected && !b->off; /* the disks of a guest that is off are copied */
-    if (may_ride ? !b->keeps_snapshots : !b->takes_snapshots) {
-        places_refused(b->d, &b->guest, &b->peer, "that host's Violin is too old for snapshots");
-        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s has an older Violin, so " HOST_HAS_SNAPSHOTS,
-                       host);
-    }
-    if (may_ride && !b->has_pool) {
+    if (may_ride && b->unanswered)
+        return vi_fail(VI_ETIMEDOUT, why, cap, "%s %s", host, call_failure_text(b->unanswered));
+    if (may_ride && b->lacks_pool) {
         places_refused(b->d, &b->guest, &b->peer, "that host has no pool for its snapshots");
         return vi_fail(VI_EUNSUPPORTED, why, cap, "%s has no `disk-pool`, so " HOST_HAS_SNAPSHOTS,
                        host);
@@ -279,53 +232,17 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
     return 0;
 }
 
-static int check_lock(const struct beginning *b, char *why, size_t cap)
-{
-    const struct kept_guest *g = keeper_find(b->d->keeper, &b->guest);
-    const char *host = net_member_name(b->d, &b->peer);
-
-    if (!g || !g->settings.locked || b->keeps_locks)
-        return 0;
-    if (b->silent)
-        return vi_fail(VI_ETIMEDOUT, why, cap, "%s does not answer", host);
-
-    places_refused(b->d, &b->guest, &b->peer, "that host's older Violin would lose its lock");
-    return vi_fail(VI_EUNSUPPORTED, why, cap,
-                   "%s has an older Violin, which would lose the guest's lock: upgrade it first",
-                   host);
-}
-
 static int offer_disks(const struct beginning *b, struct handover_guest *g, char *why, size_t cap)
 {
     int err = handover_disk_offer(b->d, &b->description, g, why, cap);
 
     if (err && !host_owns(b->d, &b->guest)) /* its disks have gone with a failover */
         return vi_fail(VI_ENOTFOUND, why, cap, "it belongs to another host");
-    for (unsigned i = 0; !err && i < g->n_disks; i++)
-        if (!(err = set_demand(b, &g->disks[i], why, cap)))
-            err = demand_snapshots(b, &g->disks[i], why, cap);
-    return err ? err : check_lock(b, why, cap);
-}
-
-/* Leaves out what a host can do without that takes no offer in parts. False: the rest is still too
- * much. */
-static bool make_small(struct beginning *b, struct handover_guest *g, char *why, size_t cap)
-{
-    const char *host = net_member_name(b->d, &b->peer);
-
-    for (unsigned i = 0; i < g->n_disks; i++)
-        g->disks[i].wish[0] = '\0';
-    if (g->n_disks > HANDOVER_SMALL_DISKS)
-        snprintf(
-            why, cap,
-            "%s has an older Violin, which takes at most %d disks with a guest: upgrade it first",
-            host, HANDOVER_SMALL_DISKS);
-    else
-        snprintf(why, cap,
-                 "%s has an older Violin, which takes no guest with so many settings and disks: "
-                 "upgrade it first",
-                 host);
-    return handover_is_small(g);
+    for (unsigned i = 0; !err && i < g->n_disks; i++) {
+        set_demand(b, &g->disks[i]);
+        err = demand_snapshots(b, &g->disks[i], why, cap);
+    }
+    return err;
 }
 
 static void hand_to_core(struct beginning *b, const struct handover_guest *guest)
@@ -379,13 +296,6 @@ static void begin(struct beginning *b)
         return;
     }
     guest.description_len = (size_t)n;
-    if (b->small_only && !make_small(b, &guest, disk_why, sizeof disk_why)) {
-        places_refused(b->d, &b->guest, &b->peer,
-                       "it has too many disks or settings for that host's older Violin");
-        not_begun(b, VI_EUNSUPPORTED, disk_why);
-        return;
-    }
-
     hand_to_core(b, &guest);
 }
 
@@ -443,22 +353,18 @@ static void on_fits(void *arg, const struct places_fit *fit)
     begin_with_disks(b);
 }
 
-/* A released host doesn't know the question, and refuses it if it is in another domain. One that
- * doesn't answer in time is taken for a new one, so that no wish is dropped for that. */
-static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
+static void take_offers(struct beginning *b, int err, const uint8_t *body, size_t len)
+{
+    b->unanswered = err;
+    b->lacks_pool = !err && !(len && body[0] & HAS_POOL);
+}
+
+/* Silence or a refusal doesn't end the migration, because its offer is repeated for a while. */
+static void on_offers(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct beginning *b = arg;
 
-    /* A member refuses those that it doesn't know yet, just after its start. */
-    b->small_only =
-        err == VI_EUNSUPPORTED || (err == VI_EREFUSED && !net_is_member(b->d, &b->peer));
-    b->to_older = b->small_only || (!err && !len);
-    b->takes_demands = !err && len && body[0] & TAKES_DEMANDS;
-    b->takes_snapshots = !err && len && body[0] & TAKES_SNAPSHOTS;
-    b->keeps_snapshots = !err && len && body[0] & KEEPS_SNAPSHOTS;
-    b->has_pool = !err && len && body[0] & HAS_POOL;
-    b->keeps_locks = !err && len && body[0] & KEEPS_LOCKS;
-    b->silent = err && !b->small_only;
+    take_offers(b, err, body, len);
     err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
     if (err)
         not_begun(b, err, too_many_questions);
@@ -469,7 +375,7 @@ static void on_writers(void *arg, const char *why)
     struct beginning *b = arg;
     int err = why ? VI_EREFUSED
                   : calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_OFFERS, (const uint8_t *)"",
-                              0, on_takes_parts, b);
+                              0, on_offers, b);
     if (err)
         not_begun(b, err, why ? why : too_many_questions);
 }
@@ -635,12 +541,10 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
                  g->name);
         return VI_EUNSUPPORTED;
     }
-    if (host_guest_protected(d, guest) && (net_is_foreign(d, peer) || places_is_older(d, peer))) {
-        snprintf(why, cap, "%s is protected, and %s %s", g->name, net_member_name(d, peer),
-                 net_is_foreign(d, peer) ? "is in another domain"
-                                         : "has an older Violin: upgrade it first");
-        return VI_EUNSUPPORTED;
-    }
+    if (host_guest_protected(d, guest) && net_is_foreign(d, peer))
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s is protected, and %s is in another domain",
+                       g->name, net_member_name(d, peer));
+
     b = calloc(1, sizeof *b);
     if (!b)
         return VI_ENOMEM;
@@ -665,36 +569,26 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 
 int handover_offers_answer(const struct daemon *d, uint8_t *out)
 {
-    out[0] = TAKES_OFF | TAKES_DEMANDS | TAKES_SNAPSHOTS | KEEPS_SNAPSHOTS | KEEPS_LOCKS |
-             (d->cfg.disk_pool[0] ? HAS_POOL : 0);
+    out[0] = TAKES_ALL | (d->cfg.disk_pool[0] ? HAS_POOL : 0);
     return 1;
 }
 
-/* An older host would wait for the guest's memory, so silence isn't enough here. */
-static void on_takes_off(void *arg, int err, const uint8_t *body, size_t len)
+static void on_offers_for_off(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct beginning *b = arg;
-    bool silent = err && err != VI_EUNSUPPORTED;
+    const char *host = net_member_name(b->d, &b->peer);
     char why[HANDOVER_WHY];
-    if (!err && len && body[0] & TAKES_OFF) {
-        b->takes_demands = body[0] & TAKES_DEMANDS;
-        b->takes_snapshots = body[0] & TAKES_SNAPSHOTS;
-        b->keeps_locks = body[0] & KEEPS_LOCKS;
+
+    take_offers(b, err, body, len);
+    if (!err) {
         begin_with_disks(b);
-        return;
-    }
-
-    if (err == VI_EREFUSED) { /* as just after its restart */
-        snprintf(why, sizeof why, "%s hasn't heard of this host's guests yet: try again",
-                 net_member_name(b->d, &b->peer));
+    } else if (err == VI_EREFUSED) { /* as just after its restart */
+        snprintf(why, sizeof why, "%s hasn't heard of this host's guests yet: try again", host);
         not_begun(b, VI_EAGAIN, why);
-        return;
+    } else {
+        snprintf(why, sizeof why, "%s %s", host, call_failure_text(err));
+        not_begun(b, err, why);
     }
-
-    snprintf(why, sizeof why, "%s %s", net_member_name(b->d, &b->peer),
-             silent ? "does not answer"
-                    : "has an older Violin, which takes no guest that is off: upgrade it first");
-    not_begun(b, silent ? err : VI_EUNSUPPORTED, why);
 }
 
 /* The only other domain that gets a guest which is off is its home. */
@@ -727,8 +621,8 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
     *b = (struct beginning){.d = d, .guest = *guest, .peer = *peer, .off = off, .wish = *wish};
     snprintf(b->reason, sizeof b->reason, "%s", reason);
     (void)guest_described(&g->is, &b->description);
-    if (calls_ask(d->calls, daemon_now(), peer, CALL_OFFERS, (const uint8_t *)"", 0, on_takes_off,
-                  b)) {
+    if (calls_ask(d->calls, daemon_now(), peer, CALL_OFFERS, (const uint8_t *)"", 0,
+                  on_offers_for_off, b)) {
         snprintf(why, cap, "%s", too_many_questions);
         free(b);
         return VI_EFULL;

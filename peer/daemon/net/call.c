@@ -181,3 +181,8 @@ vi_time calls_deadline(const struct calls *c)
             t = c->one[i].again;
     return t;
 }
+
+const char *call_failure_text(int err)
+{
+    return err == VI_EUNSUPPORTED ? CALL_UNKNOWN : "doesn't answer";
+}

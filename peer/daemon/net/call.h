@@ -48,7 +48,7 @@ enum call_method {
     CALL_DRAIN = 34,       /* begin, end or describe your draining (policy/drain_wire.h) */
     CALL_CPU = 35,         /* what do guests get of your CPU? (places/cpus.c) */
     CALL_WHOSE = 36,       /* which of these guests have you? (places/whose.h) */
-    CALL_OFFERS = 37,      /* which offers do you take? (handover/start.c) */
+    CALL_OFFERS = 37,      /* which disks do you take? (handover/start.c) */
     CALL_GUEST_FILE = 38,  /* this guest's own file, by pages (guests/file_wire.h) */
     CALL_NEWS = 40,        /* your warnings and migrations, by pages (answers/news_wire.h) */
     CALL_DETAILS = 43,     /* your past load and your guests, by pages (answers/details/wire.h) */
@@ -68,6 +68,13 @@ enum call_method {
 
 /* err is 0 with the answer in body, or the error that the other peer returned, or VI_ETIMEDOUT. */
 typedef void call_done(void *arg, int err, const uint8_t *body, size_t len);
+
+/* Follows the name of a host that doesn't know a call or a method. */
+#define CALL_UNKNOWN "needs a newer Violin for this request"
+/* Says why a host gave no answer, in words that follow its name. Only VI_EUNSUPPORTED means that it
+ * doesn't know the call. Any host refuses one that it hasn't heard of yet, as just after its start,
+ * so a refusal counts as silence. */
+const char *call_failure_text(int err);
 
 struct call_hooks {
     void *arg;

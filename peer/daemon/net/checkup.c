@@ -177,10 +177,7 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct ask
     bool tried = !a->err && mesh_addr_equal(&a->answer.to, &d->net->own_addr);
     vi_open_map(w);
     put_text(w, "host", net_member_name(d, &a->id));
-    put_text(w, "state",
-             !a->err                     ? "answers"
-             : a->err == VI_EUNSUPPORTED ? "older version"
-                                         : "silent");
+    put_text(w, "state", a->err ? "silent" : "answers");
     if (whole)
         put_uint(w, "packet_bytes", whole);
     if (!a->err) {

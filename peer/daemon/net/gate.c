@@ -36,7 +36,7 @@ bool net_gate_channel(struct daemon *d, const struct vi_id *from, unsigned chann
     return passes(d, from, senders_of_channel(channel), "channel", channel);
 }
 
-/* A member of a later release finds out by the error which calls this host doesn't know. */
+/* Only a member is told that this host doesn't know a call: see call_failure_text(). */
 int net_gate_call(struct daemon *d, const struct vi_id *from, unsigned method)
 {
     unsigned who = senders_of_call(method);

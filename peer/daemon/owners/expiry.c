@@ -13,7 +13,6 @@
 #define SHUTDOWN_MOST (5 * VI_MIN) /* then a guest is destroyed */
 /* If the end has come without the last warning, the clock may be wrong and about to be set. */
 #define SURPRISE_WAIT VI_MIN
-#define SURVEY_AFTER  VI_MIN
 
 static const vi_time warn_before[] = {7 * 24 * VI_HOUR, 24 * VI_HOUR, VI_HOUR, 0};
 #define ENDED ARRAY_SIZE(warn_before)
@@ -55,21 +54,15 @@ bool grant_say_end(const struct env *e, char *out, size_t cap)
 static void stop(struct daemon *d, const struct env *e, const struct vi_id *guest)
 {
     uint8_t params[OWNER_PARAMS];
-    char bridge[ENV_BRIDGE_MAX];
     struct vi_writer w;
 
-    if (guest)
-        grant_note_stop(d, e, guest);
+    grant_note_stop(d, e, guest);
 
     vi_writer_init(&w, params, sizeof params);
     vi_write_map(&w, 2);
-    if (guest)
-        put_uuid(&w, "guest", guest);
-    else
-        put_text(&w, "name", owners_env_name(d, e, bridge));
+    put_uuid(&w, "guest", guest);
     put_uint(&w, "force", daemon_now() >= d->owners->watch[e->place].stop_at + SHUTDOWN_MOST);
-    rpc_run(owners_method(d, guest ? "guest.stop" : "env.stop"), d, params, w.len, owners_ignore,
-            NULL);
+    rpc_run(owners_method(d, "guest.stop"), d, params, w.len, owners_ignore, NULL);
 }
 
 /* Another domain's grant doesn't stop a guest that this domain has put on its bridge. No grant
@@ -85,22 +78,6 @@ static void stop_here(struct daemon *d, const struct env *e, bool running_too)
         if (is_due && visitor_granted_env(d, &g.uuid, g.name) == e && !apart_withholds(d, &g.uuid))
             stop(d, e, &g.uuid);
     }
-}
-
-/* Hosts of release 0.3 know no grants, so the signer looks for guests that still run there. Such
- * hosts tell no `max_mib`. All others go by their own clocks, since this one may be wrong. */
-static void on_survey(struct roster *r)
-{
-    const struct grant_watch *w = r->call;
-    struct daemon *d = r->arg;
-    const struct env *e = envs_by_id(d, &w->env);
-    bool any = false;
-
-    for (unsigned i = 0; i < r->n_rows; i++)
-        any |=
-            vi_id_equal(&r->row[i].is.env, &w->env) && r->row[i].is.vcpus && !r->row[i].is.max_mib;
-    if (any && !d->stopping && e && stage_of(&e->grant) == ENDED)
-        stop(d, e, NULL);
 }
 
 /* ---- watching ---- */
@@ -127,10 +104,9 @@ static bool watch(struct daemon *d, const struct env *e, vi_time now)
     if (!stage)
         return false;
 
-    bool signer = is_signed_here(d, e), concerned = signer || e->local_guests || e->kept;
+    bool concerned = is_signed_here(d, e) || e->local_guests || e->kept;
     if (stage != w->stage) {
         w->stop_at = w->stage == ENDED - 1 ? now : now + SURPRISE_WAIT;
-        w->survey_at = w->stop_at + SURVEY_AFTER;
         w->stage = stage;
     }
     if (concerned && stage != w->told && grant_say_end(e, text, sizeof text)) {
@@ -143,9 +119,6 @@ static bool watch(struct daemon *d, const struct env *e, vi_time now)
 
     if (stage == ENDED && d->owners->saw_guests)
         stop_here(d, e, now >= w->stop_at);
-    if (stage == ENDED && signer && e->n_participants && now >= w->survey_at &&
-        remote_ask_roster(d, &(struct roster_question){0}, on_survey, w))
-        w->survey_at = now + SHUTDOWN_MOST;
     return concerned;
 }
 

@@ -53,7 +53,7 @@ struct grant_watch {
     struct vi_id env;
     uint32_t until;
     unsigned stage, told;
-    vi_time stop_at, survey_at;
+    vi_time stop_at;
 };
 
 struct owners {

@@ -5,8 +5,8 @@
  * out hosts that wouldn't do. Before a guest is really offered, its destination is asked once more,
  * because it may have changed since, or be in another domain.
  *
- * The previous release neither says what it offers nor knows the question. It decides by itself,
- * and compares hashes of the two hosts' CPUs. */
+ * An offer says nothing about PV guests. For those, and if the question stays unanswered, the
+ * destination decides by itself: it compares hashes of the two hosts' CPUs. */
 #include "peer/daemon/places/internal.h"
 
 #include <stdio.h>
@@ -18,10 +18,6 @@
 
 #define LOOK_EVERY  (5 * VI_SEC)
 #define REFUSED_FOR (10 * VI_MIN) /* a host may be upgraded, or get storage, meanwhile */
-#define XEN_4_17    0x0411        /* of the previous release, which was made for Debian 12 */
-
-static const char older_release[] =
-    "it runs an older release of Violin: upgrade that first, so that it can tell its Xen's version";
 
 /* ---- what this host offers ---- */
 
@@ -118,34 +114,10 @@ void places_cpu_turn(struct daemon *d, vi_time now)
         }
 }
 
-static bool is_of_older(const struct daemon *d, const struct gossip_summary *s)
-{
-    struct policy_load l;
-    return !vi_id_equal(&s->id, &d->me.id) && !policy_summary_decode(&l, s->bytes, s->len) &&
-           l.total_kb && !l.cpu;
-}
-
-bool places_is_older(const struct daemon *d, const struct vi_id *host)
-{
-    struct gossip_summary s;
-    return gossip_summary_get(d->gossip, daemon_now(), host, &s) && is_of_older(d, &s);
-}
-
-const char *places_older_host(struct daemon *d)
-{
-    struct gossip_summary s;
-    size_t pos = 0;
-    while (gossip_summary_next(d->gossip, daemon_now(), &pos, &s))
-        if (is_of_older(d, &s))
-            return net_member_name(d, &s.id);
-    return NULL;
-}
-
 /* ---- does a guest suit a host? ---- */
 
 struct other {
     const struct hv_offer *offer; /* NULL: not known */
-    bool older;                   /* it has the previous release */
     uint64_t tsc;
 };
 
@@ -158,17 +130,12 @@ static struct other look_at(struct daemon *d, const struct vi_id *host)
     if (!gossip_summary_get(d->gossip, daemon_now(), host, &s) ||
         policy_summary_decode(&l, s.bytes, s.len))
         return (struct other){0};
-    return (struct other){.offer = known(d, l.cpu), .older = !l.cpu, .tsc = l.tsc};
+    return (struct other){.offer = known(d, l.cpu), .tsc = l.tsc};
 }
 
 static bool suits(const struct hv_cpu *guest, const struct other *o, char *why, size_t cap)
 {
-    if (o->offer)
-        return hv_cpu_suits(guest, &o->offer->most, why, cap);
-    if (!o->older || guest->xen <= XEN_4_17)
-        return true;
-    snprintf(why, cap, "%s", older_release);
-    return false;
+    return !o->offer || hv_cpu_suits(guest, &o->offer->most, why, cap);
 }
 
 static bool slower_there(const struct hv_host *here, const struct hv_guest *g, uint64_t tsc)
@@ -213,8 +180,6 @@ const char *places_unsuited(void *arg, const struct vi_id *guest, const struct v
     *slow_clock = false;
     if (!g)
         return NULL;
-    if (places_is_older(d, host) && host_guest_protected(d, guest))
-        return "it is protected, and that host has an older Violin";
     if (refusal_of(d->places, guest, host))
         return refusal_of(d->places, guest, host);
     if (!suits(&g->cpu, &o, d->places->why, sizeof d->places->why))
@@ -266,10 +231,6 @@ static void on_fits(void *arg, int err, const uint8_t *body, size_t len)
     const struct hv_guest *g = host_guest(f->d, &f->guest);
     if (g && !err)
         judge(f, g, body, len, &fit);
-    else if (g && err == VI_EUNSUPPORTED && g->cpu.xen > XEN_4_17) {
-        fit.err = err;
-        snprintf(fit.why, sizeof fit.why, "%s", older_release);
-    }
     f->then(f->arg, &fit);
     free(f);
 }

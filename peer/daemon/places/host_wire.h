@@ -7,11 +7,9 @@
 #include "peer/base/codec.h"
 
 #define HOSTVIEW_GUESTS 1024 /* guests of one host */
-/* Release 0.2 refuses a page of a host that has more. */
-#define HOSTVIEW_OLDER_GUESTS 256
-#define HOSTVIEW_NAME         64
-#define HOSTVIEW_WHY          60
-#define HOSTVIEW_PAGE         16 /* guests on one page */
+#define HOSTVIEW_NAME   64
+#define HOSTVIEW_WHY    60
+#define HOSTVIEW_PAGE   16 /* guests on one page */
 
 struct hostview_guest {
     struct vi_id uuid, env;
@@ -21,16 +19,15 @@ struct hostview_guest {
     uint64_t max_kb;
     double pct; /* CPU that it wants, in percent of one CPU */
     bool movable, running, moving, short_of_memory, short_of_cpu;
-    /* It can't migrate live; and its pause is too long for its host's policy. Older versions never
-     * say these, nor that more keeps it than why_not. */
+    /* It can't migrate live; and its pause is too long for its host's policy; and more keeps it
+     * than why_not. */
     bool pauses, by_order, more_obstacles;
     char why_not[HOSTVIEW_WHY]; /* why it isn't movable */
 };
 
 struct hostview {
     bool observes, paused, draining, drained;
-    /* Its configuration has no `outside-bridge`, so no head can be made there. Older versions never
-     * say this. */
+    /* Its configuration has no `outside-bridge`, so no head can be made there. */
     bool no_outside;
     double capacity_pct, demand_pct;  /* in percent of one CPU */
     uint64_t total_kb, free_kb;       /* free: without the host's reserve and what is promised */
@@ -52,11 +49,10 @@ int hostview_encode(const struct hostview *h, const struct hostview_guest *guest
 /* Returns 0, VI_EPROTO, VI_EVERSION, or VI_EINVAL if the figures contradict each other. */
 int hostview_decode(struct hostview_page *p, const uint8_t *data, size_t len);
 
+/* Guests that are in no environment come last, with an `env` of zero. */
 struct hostview_question {
     unsigned first;
-    /* Guests that are in no environment are wanted, too. They come last, with an `env` of zero.
-     * Release 0.2 refuses the question then. */
-    bool unmanaged;
+    bool unmanaged; /* always true: it asks for those, too */
 };
 extern const struct codec hostview_question_codec;
 

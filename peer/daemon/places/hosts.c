@@ -64,23 +64,21 @@ static void unmanaged_guest(struct daemon *d, struct hostview_guest *out, const 
     (void)envs_unmanaged_cpu(d, g, &out->pct);
 }
 
-/* Counts all guests, but describes only n of them from `first` on, since that takes a while. Only
- * an older release doesn't ask for unmanaged ones. */
+/* Counts all guests, but describes only n of them from `first` on, since that takes a while. */
 static void own_guests(struct daemon *d, struct hostview *h, struct hostview_guest *guests,
-                       const struct hostview_question *q, unsigned n)
+                       unsigned first, unsigned n)
 {
-    unsigned most = q->unmanaged ? HOSTVIEW_GUESTS : HOSTVIEW_OLDER_GUESTS;
     const struct hv_guest *g, *all = host_guests(d)->guest, *end = all + host_guests(d)->n;
-    for (g = all; g < end && h->guests < most; g++) {
+    for (g = all; g < end && h->guests < HOSTVIEW_GUESTS; g++) {
         const struct env *e = envs_of_guest(d, g);
         if (!e || g->incoming || g->state == HV_SHUTDOWN)
             continue;
-        if (h->guests >= q->first && h->guests < q->first + n)
+        if (h->guests >= first && h->guests < first + n)
             own_guest(d, &guests[h->guests], g, e);
         h->guests++;
     }
 
-    for (g = all; q->unmanaged && g < end && h->guests < most; g++)
+    for (g = all; g < end && h->guests < HOSTVIEW_GUESTS; g++)
         if (envs_is_unmanaged(d, g))
             unmanaged_guest(d, &guests[h->guests++], g);
 }
@@ -118,7 +116,7 @@ int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_
     if (!host_hypervisor_there(d) || !host_recovered(d))
         return VI_EAGAIN; /* this host doesn't know its guests yet */
     own_host(d, &h);
-    own_guests(d, &h, guests, &q, HOSTVIEW_PAGE);
+    own_guests(d, &h, guests, q.first, HOSTVIEW_PAGE);
     return hostview_encode(&h, guests, q.first, out, CALL_BODY_MAX);
 }
 
@@ -136,10 +134,6 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *body, 
 {
     struct places_host *x = &((struct places_hosts *)state)->view[host];
     struct hostview_page p;
-    if (err == VI_EPROTO && !x->older && !x->n) {
-        x->older = true;
-        return true;
-    }
     if (err || hostview_decode(&p, body, len) || p.first != x->n ||
         (p.n == 0 && p.host.guests > p.first))
         return false;
@@ -158,7 +152,7 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
     if (!x->guest && !(x->guest = calloc(HOSTVIEW_GUESTS, sizeof *x->guest)))
         return GATHER_SKIP;
 
-    struct hostview_question q = {x->n, !x->older};
+    struct hostview_question q = {x->n, .unmanaged = true};
     *to = x->id;
     if (!vi_id_equal(to, &v->d->me.id))
         return encode_as(hostview_question, &q, out, CALL_BODY_MAX);
@@ -166,8 +160,7 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
     x->known = host_hypervisor_there(v->d) && host_recovered(v->d);
     if (x->known) {
         own_host(v->d, &x->host);
-        own_guests(v->d, &x->host, x->guest, &(struct hostview_question){.unmanaged = true},
-                   HOSTVIEW_GUESTS);
+        own_guests(v->d, &x->host, x->guest, 0, HOSTVIEW_GUESTS);
         x->n = x->host.guests;
     }
     return GATHER_SKIP;

@@ -81,7 +81,6 @@ struct places_host {
     char name[CERT_NAME_MAX + 1];
     bool known; /* it has answered, and `host` and all its guests are here */
     struct hostview host;
-    bool older;                   /* its release doesn't tell of unmanaged guests */
     unsigned n;                   /* guests of environments */
     unsigned n_unmanaged;         /* they stand after those */
     struct hostview_guest *guest; /* [HOSTVIEW_GUESTS] */
@@ -124,10 +123,6 @@ uint64_t places_cpu_digest(struct daemon *d);
 /* Answers CALL_CPU: the same in full. */
 int places_cpu_answer(struct daemon *d, uint8_t *out);
 void places_cpu_turn(struct daemon *d, vi_time now);
-/* The name of a living member that runs the previous release, or NULL. */
-const char *places_older_host(struct daemon *d);
-/* Is this member known to be such a one? */
-bool places_is_older(const struct daemon *d, const struct vi_id *host);
 /* That host has refused the guest for a reason that only an operator can remove. For a while, or
  * until it is forgotten, places_unsuited() says so, and the policy chooses among the others. */
 void places_refused(struct daemon *d, const struct vi_id *guest, const struct vi_id *host,

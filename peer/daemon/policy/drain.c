@@ -426,11 +426,10 @@ static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
                   "operate hosts: "
                   "use the command on %s itself, or let %s do so with `violin delegate`",
                   q->host, q->d->me.name, q->host, q->d->me.name);
+    else if (err == VI_EUNSUPPORTED)
+        rpc_error(q->call, err, "%s " CALL_UNKNOWN, q->host);
     else
-        rpc_error(q->call, err, "%s: %s", q->host,
-                  err == VI_EUNSUPPORTED ? "its Violin is too old to take this order from another "
-                                           "host; use the command there"
-                                         : vi_strerror(err));
+        rpc_error(q->call, err, "%s: %s", q->host, vi_strerror(err));
     free(q);
 }
 

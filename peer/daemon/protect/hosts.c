@@ -34,7 +34,7 @@ static enum merit merit_of(struct daemon *d, const struct protected_guest *pg,
     struct policy_load load;
     bool known;
 
-    if (m->state != GOSSIP_ALIVE || places_is_older(d, &m->id))
+    if (m->state != GOSSIP_ALIVE)
         return MERIT_NONE;
 
     known = gossip_summary_get(d->gossip, daemon_now(), &m->id, &s);

@@ -54,7 +54,6 @@ struct protected_guest {
 
     /* prepare.c */
     struct vi_id awaited; /* the copy to which the guest migrates as soon as that is whole */
-    bool owner_is_older;
     unsigned n_generations, n_wishes;
     uint64_t generations[HANDOVER_DISKS]; /* of the true copies; 0: not known */
     char wishes[HANDOVER_DISKS][HOME_WISH];

@@ -2,9 +2,8 @@
  * the guest waits to migrate here, the copy will be its true one. Then the owner is asked first
  * where each disk wants to be (xen/disks/store/home.h).
  *
- * CALL_HOME has a disk's id and an enum purpose, and its answer the wish as a text. Earlier
- * releases know only the id, and no demands. With TO_COMPARE the owner asks the standby, and gets a
- * struct comparison. */
+ * CALL_HOME has a disk's id and an enum purpose, and its answer the wish as a text. With TO_COMPARE
+ * the owner asks the standby, and gets a struct comparison. */
 #include "peer/daemon/protect/internal.h"
 
 #include <stdio.h>
@@ -51,12 +50,12 @@ int protect_home_answer(struct daemon *d, const uint8_t *body, size_t len, uint8
     struct disk_demand demand;
     struct vi_id id;
 
-    if (len != sizeof id.b && len != sizeof id.b + 1)
+    if (len != sizeof id.b + 1)
         return VI_EPROTO;
 
     memcpy(id.b, body, sizeof id.b);
     const struct disk_info *disk = host_disk(d, &id);
-    if (len > sizeof id.b && body[sizeof id.b] == TO_COMPARE) {
+    if (body[sizeof id.b] == TO_COMPARE) {
         if (!disk || disk->record.kind != DISK_STANDBY)
             return VI_ENOTFOUND;
         const struct comparison c = {id, disk->record.by, (uint8_t)raid_of(disk)};
@@ -67,12 +66,11 @@ int protect_home_answer(struct daemon *d, const uint8_t *body, size_t len, uint8
         return VI_ENOTFOUND;
 
     /* Any standby adds redundancy, but one in clear gives the disk's contents away. */
-    const char *wish = disk_demand_read(disk->wish, &demand);
+    disk_demand_read(disk->wish, &demand);
     demand.needs = demand.has &= DISK_ENCRYPTED;
     disk_demand_write(secrecy, sizeof secrecy, demand);
-    if (len > sizeof id.b)
-        wish = body[sizeof id.b] == TO_MIGRATE ? offered_wish(d, disk) : secrecy;
 
+    const char *wish = body[sizeof id.b] == TO_MIGRATE ? offered_wish(d, disk) : secrecy;
     len = strlen(wish);
     memcpy(out, wish, len);
     return (int)len;
@@ -96,11 +94,6 @@ static void on_home(void *arg, int err, const uint8_t *body, size_t len)
     struct protected_guest *pg = arg;
     char *wish = pg->wishes[pg->n_wishes];
 
-    if ((err == VI_EPROTO || err == VI_EUNSUPPORTED || err == VI_EREFUSED) && !pg->owner_is_older) {
-        pg->owner_is_older = true;
-        go_on(pg);
-        return;
-    }
     if (err || len >= HOME_WISH) {
         protected_step_ended(pg, VI_EAGAIN, "it asks where the guest's disks want to be");
         return;
@@ -128,13 +121,12 @@ static void go_on(struct protected_guest *pg)
     struct standby_disks disks = protected_disks(pg);
     bool awaited = vi_id_equal(&pg->awaited, &pg->copy);
 
-    if (pg->n_wishes < disks.n &&
-        (awaited || !(pg->owner_is_older || has_live_copies(pg->d, &disks)))) {
+    if (pg->n_wishes < disks.n && (awaited || !has_live_copies(pg->d, &disks))) {
         uint8_t question[] = {[VI_ID_SIZE] = awaited ? TO_MIGRATE : TO_STAND_BY};
 
         memcpy(question, disks.disk[pg->n_wishes].id.b, VI_ID_SIZE);
         pg->busy = calls_ask(pg->d->calls, daemon_now(), &pg->owner, CALL_HOME, question,
-                             pg->owner_is_older ? VI_ID_SIZE : sizeof question, on_home, pg) == 0;
+                             sizeof question, on_home, pg) == 0;
         return;
     }
 
@@ -190,7 +182,6 @@ static void learn_generations(struct protected_guest *pg)
 void protected_prepare(struct protected_guest *pg)
 {
     pg->n_generations = pg->n_wishes = 0;
-    pg->owner_is_older = false;
     learn_generations(pg);
 }
 
@@ -263,7 +254,7 @@ void protected_say_loss(const struct protected_guest *pg, const struct survive_c
 
     for (unsigned i = 0; vi_id_equal(&pg->compared, &copy->id) && i < pg->recipe.n_disks; i++) {
         const struct disk_info *disk = host_disk(pg->d, &pg->recipe.disk[i].id);
-        bool known = pg->raid_known >> i & 1; /* an earlier release never says */
+        bool known = pg->raid_known >> i & 1;
 
         if (known ? raid_of(disk) & ~(unsigned)pg->raid[i]
                   : raid_of(disk) && daemon_now() - pg->compared_since > UNANSWERED) {

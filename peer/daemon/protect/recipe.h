@@ -10,14 +10,13 @@
 #define RECIPE_PAGE     900 /* bytes of an answer; a shorter one is the last */
 #define RECIPE_QUESTION 32
 
-/* Among the options of a locked guest. A standby of an earlier release would lose the lock, and its
- * hypervisor refuses this line. */
+/* Among the options of a locked guest. No hypervisor knows this line, so the standby drops it. */
 #define RECIPE_LOCK "lock="
 
 struct recipe {
     struct hv_description description; /* with the memory that the guest boots with */
     uint64_t kb;                       /* that it takes of a host */
-    uint64_t made_of;                  /* only earlier releases compare this hash of its devices */
+    uint64_t made_of;                  /* unused, but kept, so that a stored recipe stays equal */
     unsigned n_disks;                  /* the writable ones of the description, in its order */
     struct handover_disk disk[HANDOVER_DISKS];
 };

@@ -43,26 +43,15 @@ static void say_witnesses(struct daemon *d, const struct survive_view *v, const 
         snprintf(out, PROTECT_WHY, "%s", otherwise);
 }
 
-static void say_too_few(struct daemon *d, char out[PROTECT_WHY])
-{
-    const char *older = places_older_host(d);
-
-    if (older)
-        snprintf(out, PROTECT_WHY,
-                 "it waits for three hosts that can be witnesses; %s has an older Violin: upgrade "
-                 "it",
-                 older);
-    else
-        snprintf(out, PROTECT_WHY,
-                 "it waits for three hosts that can be witnesses; a machine without Xen can be "
-                 "one, with `hypervisor = \"none\"`");
-}
-
 static void say_lack(struct daemon *d, const struct survive_view *v, char out[PROTECT_WHY])
 {
     switch (v->lack) {
     case SURVIVE_LACKS_NOTHING: out[0] = '\0'; break;
-    case SURVIVE_LACKS_WITNESSES: say_too_few(d, out); break;
+    case SURVIVE_LACKS_WITNESSES:
+        snprintf(out, PROTECT_WHY,
+                 "it waits for three hosts that can be witnesses; a machine without Xen can be "
+                 "one, with `hypervisor = \"none\"`");
+        break;
     case SURVIVE_LACKS_TENURE:
         say_witnesses(d, v, "it may not run until most of its witnesses agree",
                       "it may not run until its witnesses have said whose it is", out);

@@ -138,7 +138,7 @@ void provision_node_name(const struct provision_job *j, unsigned number, char ou
 static void note_names(struct provision_job *j, const struct provision_survey *s)
 {
     for (const struct provision_found *g = s->guest; g < s->guest + s->n_guests; g++)
-        if (g->is_node && g->name[0])
+        if (g->name[0])
             memcpy(j->found_name[g->number], g->name, HV_NAME_MAX);
 }
 

@@ -114,10 +114,6 @@ struct provision_spec {
 int provision_spec_encode(const struct provision_spec *s, uint8_t *out, size_t cap);
 int provision_spec_decode(struct provision_spec *s, const uint8_t *data, size_t len);
 
-/* Takes from an encoded question the guest's options that an older release would refuse. Returns
- * the new length. */
-size_t provision_question_plain(uint8_t *data, size_t len);
-
 /* Does an encoded question change nothing, so that any member may ask it? */
 bool provision_question_only_reads(const uint8_t *data, size_t len);
 
@@ -313,14 +309,13 @@ struct provision_survey {
     char missing[PROVISION_WHY]; /* names one that may have further guests; "": there is none */
     char absent[PROVISION_WHY];  /* the same for one that is known to have nodes, and to be away */
     char absent_node[PROVISION_WHY]; /* names one that no failover has brought from such a host */
-    bool lacks_trails;               /* a host of an earlier release has answered */
 
-    /* The nodes, and all guests of such hosts, which don't say what is a node. */
+    /* The nodes. */
     unsigned n_guests;
     struct provision_found {
         struct vi_id uuid, host;
         uint64_t epoch;
-        bool is_abroad, is_node;
+        bool is_abroad;
         unsigned number;
         bool in_transit;        /* no host has it just now */
         char name[HV_NAME_MAX]; /* "": it isn't known */

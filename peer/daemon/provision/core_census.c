@@ -4,8 +4,8 @@
  * made again. Its guests are on their hosts' disks before the second one, so of two jobs that make
  * the same guest, at least one sees the other's.
  *
- * A survey finds the guests that exist, and then all hosts say which they are making. Where the
- * survey lacks trails, they do so twice. Any doubt begins the census anew. */
+ * A survey finds the guests that exist, and then all hosts say which they are making. Any doubt
+ * begins the census anew. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>
@@ -71,16 +71,14 @@ void provision_census_surveyed(vi_time now, struct provision_job *j,
     for (const struct provision_found *g = s->guest; g < s->guest + s->n_guests; g++) {
         struct provision_listed l = {g->uuid, g->number, .state = GUEST_MOVING};
 
-        if (g->is_node && g->in_transit) { /* its destination may have removed it */
+        if (g->in_transit) { /* its destination may have removed it */
             provision_node_name(j, g->number, name);
             doubt(now, j, name, "is migrating: see `violin handover list`");
             return;
         }
-        if (g->is_node)
-            (void)count(now, j, &g->host, &l);
+        (void)count(now, j, &g->host, &l);
     }
     j->census.surveyed = true;
-    j->census.rounds = s->lacks_trails ? 2 : 1;
 }
 
 void provision_census_answered(struct provision *m, vi_time now, struct provision_job *j,
@@ -99,7 +97,7 @@ void provision_census_answered(struct provision *m, vi_time now, struct provisio
     /* VI_EAGAIN: its hypervisor hasn't answered since its start, so no guest has come lately. */
     if (err && (err != VI_EAGAIN || v->host < c->known)) {
         doubt(now, j, provision_host_name(m, &c->host[v->host]),
-              "may have guests of it, and doesn't answer or runs an older release");
+              "may have guests of it, and doesn't answer");
         return;
     }
 
@@ -167,7 +165,7 @@ int provision_census(struct provision *m, vi_time now, struct provision_job *j)
         return now - c->doubted > DOUBT_MOST ? VI_ETIMEDOUT : VI_EAGAIN;
     if (!c->n && h->unsure && h->unsure(h->arg, &j->env, j->fresh, j->why, sizeof j->why)) {
         bool has_left_meanwhile =
-            c->doubted || c->surveyed || c->round || j->counted; /* it may be restarting */
+            c->doubted || c->surveyed || c->is_complete || j->counted; /* it may be restarting */
 
         c->again = now + VI_SEC;
         if (!has_left_meanwhile)
@@ -182,12 +180,11 @@ int provision_census(struct provision *m, vi_time now, struct provision_job *j)
         return VI_EAGAIN;
     }
 
-    for (; c->round < (j->fresh ? 1 : c->rounds); c->round++) {
-        if (!go_round(m, now, j))
-            return VI_EAGAIN;
-        c->n = c->next = 0;
-    }
+    if (!c->is_complete && !go_round(m, now, j))
+        return VI_EAGAIN;
 
+    c->is_complete = true;
+    c->n = c->next = 0;
     j->why[0] = '\0';
     return 0;
 }

@@ -321,7 +321,7 @@ static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
     return kept || follow_job(m, now, from, q, a);
 }
 
-/* Earlier releases would refuse a new state, and overlook the reason of a guest that is stopped. */
+/* The reason of a stopped guest says whether its standby has confirmed the stop. */
 static void say_kept(const struct provision *m, const struct kept_guest *g,
                      struct provision_answer *a)
 {

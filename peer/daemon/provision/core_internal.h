@@ -52,7 +52,7 @@ enum provision_state {
     GUEST_WAIT,
     GUEST_COMMITTED,
     GUEST_UNKNOWN,
-    /* Only told to hosts that have asked for writable disks: older ones don't know this state. */
+    /* Only a guest with writable disks has this state. */
     GUEST_COPYING
 };
 
@@ -61,19 +61,19 @@ struct provision_question {
     struct vi_id job, guest, env;
     unsigned number; /* LIST: tell of guests from this number on */
     bool head;       /* LIST: it is for a census, so guests count that have no record */
-    /* MAKE: the job is committed, so no lease is needed. LIST: the asker can read traits, and a
+    /* MAKE: the job is committed, so no lease is needed. LIST: the asker wants traits, and a
      * removal takes snapshots along; for a census: the environment is new. */
     bool committed;
     /* LIST: WANT_REMOVE if these guests are to be removed, and the asker heeds GUEST_WAIT.
-     * WANT_RUN if they are to start or stop, and the asker can read `start`. */
+     * WANT_RUN if they are to start or stop, which brings `start`. */
     enum guest_want want;
     size_t len; /* of the description, which belongs to the caller */
     const uint8_t *description;
     struct guest_disks disks; /* LEASE, MAKE */
-    bool cloud; /* LEASE, MAKE: a release that knows no seeds refuses the question for this */
+    bool cloud;               /* LEASE, MAKE: its last disk is a seed */
 };
 
-/* What is compared with a spec one by one. A host of an earlier release tells none: all is 0. */
+/* What is compared with a spec one by one. */
 struct provision_traits {
     uint32_t mib, max_mib, vcpus, weight;
     uint32_t disc; /* 0: it has no drive; 1: that is empty; else from the image's hash */
@@ -208,18 +208,16 @@ struct provision_search_state {
     vi_time began;  /* that one */
     vi_time again;  /* the next may begin */
     /* JOB_LOOKING */
-    bool is_done;     /* the hosts are listing their nodes */
-    bool lists_twice; /* the survey lacks trails, and this is their first list */
+    bool is_done; /* the hosts are listing their nodes */
 };
 
 struct provision_census {
-    bool surveyed;
-    unsigned rounds;
+    bool surveyed, is_complete;
     bool taken[PROVISION_GUESTS + 1];
     struct {
         struct vi_id uuid, host;
     } by[PROVISION_GUESTS + 1];
-    unsigned round, n, next;
+    unsigned n, next;
     unsigned known; /* so many of the n hosts are known to take part */
     vi_time again, doubted;
     struct provision_visit visit[PROVISION_AT_ONCE];

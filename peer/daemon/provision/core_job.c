@@ -354,10 +354,6 @@ static void answered(struct provision *m, vi_time now, struct provision_job *j,
         .state = GUEST_REFUSED, .why = "a guest's host refuses this host: see `violin cert`"};
 
     t->token = 0;
-    if (err == VI_EPROTO && j->phase == JOB_PLACING && j->spec.cloud) {
-        provision_place_refused(j, t, "its host's Violin is too old for cloud images");
-        return;
-    }
     /* A host that has just started refuses members that it doesn't know yet. */
     if (err == VI_EREFUSED && j->phase == JOB_SETTING && t->since &&
         now - t->since > PROVISION_SILENT) {

@@ -2,7 +2,7 @@
  *
  * A few members are the arbiters of an environment's name. Each grants its lock to one host at a
  * time, for a term. A job asks them in their order, so two jobs never wait for each other. An
- * arbiter that is silent or older is passed over: core_census.c doesn't rely on the lock. */
+ * arbiter that is silent is passed over: core_census.c doesn't rely on the lock. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>

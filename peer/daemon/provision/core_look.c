@@ -63,7 +63,7 @@ static void take(struct provision_job *j, const struct vi_id *host,
         t = &j->item[j->n++];
     t->uuid = l->uuid;
     t->number = l->number;
-    t->head = l->number == 0; /* earlier releases forget the flag at a migration */
+    t->head = l->number == 0;
     t->host = *host;
     t->left_at = l->state == GUEST_UNKNOWN ? now : 0;
     t->placed = true;
@@ -101,7 +101,7 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
         h->after = a->listed[a->n - 1].number + 1;
 }
 
-/* With any want, earlier releases also list the guests that are between two hosts. Only WANT_RUN
+/* Only WANT_RUN
  * brings the start order, which a stop needs, too. */
 static enum guest_want purpose_of_list(const struct provision_job *j)
 {
@@ -310,7 +310,7 @@ static void give_up_on(struct provision *m, vi_time now, struct provision_job *j
 
     snprintf(missing, sizeof missing, "%.40s may have guests of it and %s",
              provision_host_name(m, &silent->h.id),
-             silent->refused ? "refuses this host, or runs an older release" : "doesn't answer");
+             silent->refused ? "refuses this host" : "doesn't answer");
     if (go_on_without(m, j, missing))
         all_listed(m, now, j);
 }
@@ -333,22 +333,11 @@ void provision_look_surveyed(struct provision *m, vi_time now, struct provision_
     for (unsigned i = 0; i < s->n_hosts; i++)
         j->host[i] = (struct provision_job_host){.h.id = s->host[i], .other = i >= s->n_needed};
     for (const struct provision_found *g = s->guest; g < s->guest + s->n_guests; g++)
-        if (g->is_node)
-            take(j, &g->host,
-                 &(struct provision_listed){g->uuid, g->number, .state = GUEST_UNKNOWN}, now);
+        take(j, &g->host, &(struct provision_listed){g->uuid, g->number, .state = GUEST_UNKNOWN},
+             now);
 
     j->search.is_done = true;
-    j->search.lists_twice = s->lacks_trails;
     j->since = now;
-}
-
-static void list_again(struct provision_job *j)
-{
-    j->search.lists_twice = false;
-    for (struct provision_job_host *h = j->host; h < j->host + j->n_hosts; h++) {
-        h->listed = false;
-        h->after = 0;
-    }
 }
 
 void provision_look_tick(struct provision *m, vi_time now, struct provision_job *j)
@@ -379,8 +368,6 @@ void provision_look_tick(struct provision *m, vi_time now, struct provision_job 
 
     if (silent)
         give_up_on(m, now, j, silent);
-    else if (j->search.lists_twice)
-        list_again(j);
     else
         all_listed(m, now, j);
 }

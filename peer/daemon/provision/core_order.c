@@ -208,7 +208,7 @@ static void lose(struct provision_job *j, struct provision_item *t, const char *
 
 static void follow_departed(vi_time now, struct provision_job *j, const struct provision_survey *s)
 {
-    bool is_complete = !s->missing[0] && !s->absent[0] && !s->lacks_trails;
+    bool is_complete = !s->missing[0] && !s->absent[0];
 
     for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
         const struct provision_found *g = found_of(s, &t->uuid);

@@ -191,7 +191,7 @@ static bool refuses_removal(const struct provision *m, const struct vi_id *from,
     return ends_env && h->admit_removal && h->admit_removal(h->arg, &q->env, why, cap);
 }
 
-/* A list has one state for two facts. Earlier releases overlook it, but would refuse a new field.
+/* A list has one state for two facts.
  * Snapshots come first only if they may end the job, which then does nothing at all. */
 static void add_fact(const struct provision_question *q, struct provision_answer *a,
                      enum provision_state fact)

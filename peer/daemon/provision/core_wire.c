@@ -1,6 +1,5 @@
 /* Encodes and decodes the core's questions, answers and records. The optional fields are only there
- * for guests with writable disks, for HVM guests and for cloud images, so that an older release
- * understands all else, and refuses what it can't do. */
+ * for guests with writable disks, for HVM guests and for cloud images. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <string.h>
@@ -217,25 +216,4 @@ int provision_wire_check(const uint8_t *data, size_t len)
         !provision_spec_decode(&j.spec, data, len))
         return 0;
     return provision_job_decode(&j, data, len);
-}
-
-size_t provision_question_plain(uint8_t *data, size_t len)
-{
-    uint8_t plain[PROVISION_DESCRIPTION];
-    struct provision_question q;
-    struct hv_description d;
-    int n;
-    if (provision_question_decode(&q, data, len) || !q.len ||
-        hv_description_decode(&d, q.description, q.len) || !d.options[0])
-        return len;
-
-    hv_options_split(d.options, NULL, 0);
-    n = hv_description_encode(&d, plain, sizeof plain);
-    if (n < 0)
-        return len;
-
-    q.description = plain;
-    q.len = (size_t)n;
-    n = provision_question_encode(&q, data, len);
-    return n < 0 ? len : (size_t)n;
 }

@@ -298,16 +298,12 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
 
 static void ask(struct daemon *d, const struct provision_effect *fx)
 {
-    uint8_t question[sizeof fx->data];
     struct asking *a = malloc(sizeof *a);
-    size_t len = fx->len;
-    memcpy(question, fx->data, len);
-    if (places_is_older(d, &fx->peer))
-        len = provision_question_plain(question, len);
+
     if (a)
         *a = (struct asking){d, fx->token};
-    if (a &&
-        !calls_ask(d->calls, daemon_now(), &fx->peer, CALL_ENVMAKE, question, len, on_answer, a))
+    if (a && !calls_ask(d->calls, daemon_now(), &fx->peer, CALL_ENVMAKE, fx->data, fx->len,
+                        on_answer, a))
         return;
     free(a);
     provision_answered(d->provision->core, daemon_now(), fx->token, VI_EFULL, NULL, 0);

@@ -47,15 +47,6 @@ static uint16_t take_page(struct daemon *d, struct claim *c, const struct vi_id 
     return here;
 }
 
-/* Silence changes nothing for a host that still takes part. */
-static void take_error(struct claim_peer *p, int err)
-{
-    if (err == VI_EUNSUPPORTED || err == VI_EREFUSED)
-        p->standing = STANDING_OLDER;
-    else if (!p->takes_part)
-        p->standing = STANDING_UNKNOWN;
-}
-
 static void on_heard(struct rival_survey *s, unsigned host, int err, const struct claim_answer *a,
                      const struct claim_guest *guests, unsigned n)
 {
@@ -69,7 +60,8 @@ static void on_heard(struct rival_survey *s, unsigned host, int err, const struc
 
     struct claim_peer *p = &c->peer[host];
     if (err) {
-        take_error(p, err);
+        if (!p->takes_part) /* else silence changes nothing */
+            p->standing = STANDING_UNKNOWN;
         return;
     }
 

@@ -125,7 +125,6 @@ static void take_answer(struct choosing *o, struct vi_reader answer)
     }
 }
 
-/* An older host knows of no recovery, and the receiver warns of that. */
 static void on_told(void *arg, int err, const void *bytes, size_t len)
 {
     struct choosing *o = arg;
@@ -134,7 +133,7 @@ static void on_told(void *arg, int err, const void *bytes, size_t len)
     vi_reader_init(&r, bytes, len);
     if (!err && !o->is_second_time)
         take_answer(o, r);
-    else if (err && err != VI_EUNSUPPORTED && !o->err)
+    else if (err && !o->err)
         o->err = vi_fail(err, o->why, sizeof o->why, "%.*s", (int)len, (const char *)bytes);
     tell_next(o);
 }

@@ -122,11 +122,6 @@ static bool needs_operator(struct daemon *d, const struct claim *c, const struct
                        "%s was recovered, and is kept apart from %s, which knows of further copies "
                        "of its guests: " REMOVE_ONE,
                        name, net_member_name(d, &p->id));
-    if ((p = peer_that_is(c, STANDING_OLDER)))
-        return vi_fail(true, out, WARNING_TEXT,
-                       "%s was recovered, and is kept apart from %s, which can't say whether it "
-                       "has originals: upgrade its Violin",
-                       name, net_member_name(d, &p->id));
 
     bool lacks_choice = withholds_guests(c) && !peer_that_is(c, STANDING_SETTLES);
     if (lacks_choice && abroad_is_ours(d, e))

@@ -141,18 +141,17 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
     if (err == VI_ETIMEDOUT && r->due - r->heard < SILENCE_MOST)
         return;
 
-    /* A member that has just started refuses those that it doesn't know yet. */
-    if (err == VI_EREFUSED && net_is_listed(r->d, &r->host) &&
-        r->due - r->heard < SILENCE_MOST - WAIT_MOST) {
+    /* A host refuses those that it hasn't heard of yet, as just after its start. */
+    bool may_hear_soon = net_is_listed(r->d, &r->host) || abroad_has_host(r->d, NULL, &r->host);
+    if (err == VI_EREFUSED && may_hear_soon && r->due - r->heard < SILENCE_MOST - WAIT_MOST) {
         r->due += WAIT_MOST;
         return;
     }
 
     if (err == VI_ETIMEDOUT) {
         give_up(r, err, PHRASE_SILENT);
-    } else if (err == VI_EUNSUPPORTED ||
-               (err == VI_EREFUSED && abroad_has_host(r->d, NULL, &r->host))) {
-        give_up(r, VI_EVERSION, "runs an older release: use the command there");
+    } else if (err == VI_EUNSUPPORTED) {
+        give_up(r, VI_EVERSION, CALL_UNKNOWN);
     } else if (err == VI_EREFUSED) {
         give_up(r, VI_EAUTH, "takes no commands from this domain");
     } else if (err || remote_answer_decode(&a, body, len)) {

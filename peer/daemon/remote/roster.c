@@ -19,14 +19,6 @@ int roster_find_host(const struct roster *r, const struct vi_id *id)
     return -1;
 }
 
-bool roster_lacks_trails(const struct roster *r)
-{
-    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
-        if (!h->whole_domain && (h->leaves_no_trails || h->reply == ROSTER_OLDER))
-            return true;
-    return false;
-}
-
 /* ---- pages ---- */
 
 bool roster_keep(struct roster *r, unsigned host, const struct roster_entry *e)
@@ -47,25 +39,13 @@ bool roster_keep(struct roster *r, unsigned host, const struct roster_entry *e)
         r->room = room;
     }
 
-    r->row[r->n_rows++] = (struct roster_row){host, *e, .round = r->round};
+    r->row[r->n_rows++] = (struct roster_row){host, *e, .in_transit = false};
     return true;
 }
 
-bool roster_asks_in_older_words(const struct roster *r, struct roster_host *h, int err)
+enum roster_reply roster_reply_of(int err)
 {
-    if (err == VI_EPROTO && r->question.trails && !h->leaves_no_trails)
-        return h->leaves_no_trails = true;
-    if (err == VI_EPROTO && r->question.remembered && !h->remembers_none)
-        return h->remembers_none = true;
-    return false;
-}
-
-/* A release has no rosters, or none for other domains, or none of one environment. */
-enum roster_reply roster_reply_of(const struct roster_host *h, int err)
-{
-    bool is_older = err == VI_EPROTO || err == (h->domain[0] ? VI_EREFUSED : VI_EUNSUPPORTED);
-
-    return is_older ? ROSTER_OLDER : ROSTER_SILENT;
+    return err == VI_EUNSUPPORTED ? ROSTER_LACKS_CALL : ROSTER_SILENT;
 }
 
 static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes, size_t len)
@@ -74,10 +54,7 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
     struct roster_host *h = &r->host[host];
     struct roster_page p;
 
-    if (roster_asks_in_older_words(r, h, err))
-        return true;
-
-    h->reply = roster_reply_of(h, err);
+    h->reply = roster_reply_of(err);
     if (err || roster_page_decode(&p, &h->after, bytes, len))
         return false;
 
@@ -95,20 +72,12 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
     return p.more;
 }
 
-int roster_question_for(const struct roster_host *h, struct roster_question q,
-                        uint8_t out[CALL_BODY_MAX])
-{
-    q.trails &= !h->leaves_no_trails;
-    q.remembered &= !h->remembers_none;
-    return encode_as(roster_question, &q, out, CALL_BODY_MAX);
-}
-
 static int page_question(struct roster *r, unsigned host, uint8_t out[CALL_BODY_MAX])
 {
     struct roster_question q = r->question;
 
     q.after = r->host[host].after;
-    return roster_question_for(&r->host[host], q, out);
+    return encode_as(roster_question, &q, out, CALL_BODY_MAX);
 }
 
 static void take_own_pages(struct roster *r, unsigned host)
@@ -123,17 +92,10 @@ static void take_own_pages(struct roster *r, unsigned host)
 static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
     struct roster *r = state;
-    struct roster_host *h = &r->host[host];
-    bool begins_again = r->round && h->round < r->round;
+    const struct roster_host *h = &r->host[host];
 
-    if (h->reply == ROSTER_ABSENT || (begins_again && h->reply != ROSTER_ANSWERS))
+    if (h->reply == ROSTER_ABSENT)
         return GATHER_SKIP;
-    if (begins_again) {
-        h->round = r->round;
-        h->reply = ROSTER_SILENT;
-        h->after = (struct vi_id){0};
-        h->n_rows = 0;
-    }
 
     *to = h->id;
     if (!vi_id_equal(to, &r->self))
@@ -189,7 +151,7 @@ static void release(void *state)
     free(r->trail);
 }
 
-/* ---- the steps: each is a gathering, which hands the roster on to the next ---- */
+/* ---- two gatherings: the first reads the pages, and hands the roster on to the second ---- */
 
 static int ask_for_guest(void *state, unsigned trail, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
@@ -201,33 +163,15 @@ static bool take_guest(void *state, unsigned trail, int err, const uint8_t *byte
     return roster_trail_answered(state, trail, err, bytes, len);
 }
 
-static void after_pages(void *state);
+static const struct gather_kind following = {.method = CALL_ROSTER,
+                                             .at_once = AT_ONCE,
+                                             .size = sizeof(struct roster),
+                                             .question = ask_for_guest,
+                                             .answer = take_guest,
+                                             .done = finish,
+                                             .release = release};
 
-#define STEP(ask, take, then, most)                                                                \
-    {                                                                                              \
-        .method = CALL_ROSTER, .at_once = AT_ONCE, .open_max = (most),                             \
-        .size = sizeof(struct roster), .question = (ask), .answer = (take), .done = (then),        \
-        .release = release                                                                         \
-    }
-
-static const struct gather_kind first_round = STEP(ask_for_page, take_page, after_pages, OPEN_MOST);
-static const struct gather_kind second_round = STEP(ask_for_page, take_page, after_pages, 0);
-static const struct gather_kind following = STEP(ask_for_guest, take_guest, finish, 0);
-
-/* False: out of memory. */
-static bool hand_on(struct roster *r, const struct gather_kind *step, unsigned n)
-{
-    struct roster *next = gather_new(r->gathers, step);
-    if (!next)
-        return false;
-
-    *next = *r;
-    *r = (struct roster){0};
-    gather_begin(next, n);
-    return true;
-}
-
-/* Without memory for a step, the result must not pass for complete. */
+/* Without memory for the trails, the result must not pass for complete. */
 static void give_up(struct roster *r)
 {
     for (struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
@@ -235,31 +179,34 @@ static void give_up(struct roster *r)
     finish(r);
 }
 
-/* A list of all guests is only shown, and would be twice as long. */
-static bool needs_second_round(const struct roster *r)
-{
-    bool is_narrow = r->question.name[0] || !vi_id_is_zero(&r->question.env);
-
-    return r->question.trails && is_narrow && r->round == 0 && roster_lacks_trails(r);
-}
-
-static void after_pages(void *state)
+static void follow_trails(void *state)
 {
     struct roster *r = state;
+    struct roster *next = roster_find_trails(r) ? gather_new(r->gathers, &following) : NULL;
 
-    if (needs_second_round(r)) {
-        r->round++;
-        if (!hand_on(r, &second_round, r->n_hosts))
-            give_up(r);
-    } else if (!roster_find_trails(r) || !hand_on(r, &following, r->n_trails)) {
+    if (!next) {
         give_up(r);
+        return;
     }
+
+    *next = *r;
+    *r = (struct roster){0};
+    gather_begin(next, next->n_trails);
 }
+
+static const struct gather_kind paging = {.method = CALL_ROSTER,
+                                          .at_once = AT_ONCE,
+                                          .open_max = OPEN_MOST,
+                                          .size = sizeof(struct roster),
+                                          .question = ask_for_page,
+                                          .answer = take_page,
+                                          .done = follow_trails,
+                                          .release = release};
 
 bool roster_begin(struct gathers *all, const struct roster *plan)
 {
     struct roster_row *rows = malloc(ROSTER_PAGE * sizeof *rows);
-    struct roster *r = rows ? gather_new(all, &first_round) : NULL;
+    struct roster *r = rows ? gather_new(all, &paging) : NULL;
     if (!r) {
         free(rows);
         free(plan->host);

@@ -4,8 +4,7 @@
  * has. Therefore each host also tells where its former guests went, and with which epoch. Such a
  * trail is followed until it ends at a host that has the guest, has removed it, or is silent.
  *
- * Hosts of earlier releases leave no trails. While one answers, all hosts are asked twice. A
- * failover leaves none either, but the host that takes the guest has a higher epoch than any. */
+ * A failover leaves no trail, but the host that takes the guest has a higher epoch than any. */
 #ifndef PEER_REMOTE_ROSTER_H
 #define PEER_REMOTE_ROSTER_H
 
@@ -18,7 +17,7 @@
 enum roster_reply {
     ROSTER_SILENT,
     ROSTER_ANSWERS,
-    ROSTER_OLDER,
+    ROSTER_LACKS_CALL, /* it counts as silent */
     ROSTER_UNKNOWN,
     ROSTER_ABSENT,
     ROSTER_PARTLY
@@ -29,18 +28,15 @@ struct roster_host {
     enum roster_reply reply;        /* one that is ABSENT isn't asked */
     char domain[CERT_NAME_MAX + 1]; /* "": this one */
     bool whole_domain;              /* it stands for that domain, and has no rows */
-    bool leaves_no_trails;          /* its release refuses a question with `trails` */
-    bool remembers_none;            /* and one with `remembered` */
     bool ends_trail;                /* a guest went there, and it doesn't say what became of it */
     bool takes_part;                /* this and the next are from its page */
-    unsigned hosting, n_rows, round;
+    unsigned hosting, n_rows;
 };
 
 struct roster_row {
     unsigned host;
     struct roster_entry is;
     bool in_transit; /* it has left this or another host, and none has taken it yet */
-    unsigned round;  /* of questions, in which it was told */
 };
 
 /* What roster.lead() returns instead of a host. */
@@ -76,7 +72,6 @@ struct roster {
 
     /* The core's own. */
     struct gathers *gathers;
-    unsigned round;
     struct roster_trail *trail;
     unsigned n_trails;
 };
@@ -85,7 +80,5 @@ struct roster {
 bool roster_begin(struct gathers *all, const struct roster *plan);
 /* Returns its place in r->host, or -1. */
 int roster_find_host(const struct roster *r, const struct vi_id *id);
-/* Has a host answered whose release leaves no trails? */
-bool roster_lacks_trails(const struct roster *r);
 
 #endif

@@ -45,7 +45,6 @@ void roster_add_abroad(struct roster *r)
             add_domain(r, federation_domain_at(d, i));
 }
 
-/* Hosts of an older release tell by their presence that they take part, and are missing each. */
 static enum roster_reply reply_of_domain(const struct roster *r, const struct roster_host *whole)
 {
     unsigned known = 0, told = 0;

@@ -69,7 +69,7 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
 const char *roster_reply_text(enum roster_reply reply)
 {
     static const char *const why[] = {[ROSTER_SILENT] = "doesn't answer",
-                                      [ROSTER_OLDER] = "runs an older release",
+                                      [ROSTER_LACKS_CALL] = CALL_UNKNOWN,
                                       [ROSTER_UNKNOWN] = "can't reach its hypervisor",
                                       [ROSTER_ABSENT] = "is absent",
                                       [ROSTER_PARTLY] = "has hosts that can't be asked"};
@@ -104,8 +104,7 @@ const struct roster_host *roster_partly_known(const struct roster *r)
 
 static bool is_silent_participant(const struct env *e, const struct roster_host *h)
 {
-    return h->reply != ROSTER_OLDER &&
-           (h->reply == ROSTER_ABSENT || h->ends_trail || envs_has_host(e, &h->id));
+    return h->reply == ROSTER_ABSENT || h->ends_trail || envs_has_host(e, &h->id);
 }
 
 static void write_missing(struct vi_writer *w, const struct roster *r)

@@ -15,13 +15,8 @@ struct roster_trail {
 
 /* roster.c. False: there is no room, or that host has told too many. */
 bool roster_keep(struct roster *r, unsigned host, const struct roster_entry *e);
-/* Has the host refused a field that its release lacks? Then the next question leaves that out. */
-bool roster_asks_in_older_words(const struct roster *r, struct roster_host *h, int err);
 /* Of a host that hasn't told all yet. */
-enum roster_reply roster_reply_of(const struct roster_host *h, int err);
-/* Asks one host for a page, in the words that its release knows. Returns the length. */
-int roster_question_for(const struct roster_host *h, struct roster_question q,
-                        uint8_t out[CALL_BODY_MAX]);
+enum roster_reply roster_reply_of(int err);
 
 /* roster_trails.c */
 /* Fills in r->trail from the rows, which it sorts by id. False: out of memory. */

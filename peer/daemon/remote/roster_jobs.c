@@ -25,10 +25,9 @@ static bool may_have_guests(const struct roster *r, const struct env *e,
     return h->reply != ROSTER_ABSENT && envs_has_host(e, &h->id);
 }
 
-/* A release without rosters still lists its nodes. */
 static bool can_list(const struct roster_host *h)
 {
-    return !h->whole_domain && (h->reply == ROSTER_ANSWERS || h->reply == ROSTER_OLDER);
+    return !h->whole_domain && h->reply == ROSTER_ANSWERS;
 }
 
 static bool has_rows(const struct roster *r, const struct roster_host *h)
@@ -94,8 +93,7 @@ static void add_guest(const struct roster *r, const struct roster_row *row,
                                   .host = r->host[row->host].id,
                                   .epoch = row->is.epoch,
                                   .is_abroad = is_abroad,
-                                  .is_node = row->is.node != 0,
-                                  .number = row->is.node ? row->is.node - 1U : 0,
+                                  .number = row->is.node - 1U,
                                   .in_transit = row->in_transit};
     if (!row->in_transit) /* a trail may have its first name */
         snprintf(g->name, sizeof g->name, "%s", row->is.name);
@@ -103,14 +101,9 @@ static void add_guest(const struct roster *r, const struct roster_row *row,
 
 static void add_guests(const struct roster *r, struct provision_survey *s)
 {
-    const struct roster_row *end = r->row + r->n_rows;
-
-    for (const struct roster_row *row = r->row; row < end; row++)
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
         if (row->is.node && row->is.node <= PROVISION_GUESTS + 1 &&
             vi_id_equal(&row->is.env, &r->question.env))
-            add_guest(r, row, s);
-    for (const struct roster_row *row = r->row; row < end; row++)
-        if (r->host[row->host].leaves_no_trails)
             add_guest(r, row, s);
 }
 
@@ -133,7 +126,6 @@ static bool has_gone_to_absent(const struct roster *r, const struct env_nodes *f
     return false;
 }
 
-/* Released hosts don't say which of their guests are nodes, and may have taken any over. */
 static void note_absent_node(const struct roster *r, const struct env *e,
                              struct provision_survey *s)
 {
@@ -143,10 +135,9 @@ static void note_absent_node(const struct roster *r, const struct env *e,
     unsigned number;
 
     for (const struct provision_found *g = s->guest; g < s->guest + s->n_guests; g++)
-        if (g->is_node)
-            env_nodes_add(&found, g->number);
-    if (s->lacks_trails || !(envs_find_absent_node(r->arg, e, &found, &number, &host) ||
-                             has_gone_to_absent(r, &found, &number, &host)))
+        env_nodes_add(&found, g->number);
+    if (!envs_find_absent_node(r->arg, e, &found, &number, &host) &&
+        !has_gone_to_absent(r, &found, &number, &host))
         return;
 
     if (number != ENV_ANY_NODE)
@@ -160,7 +151,7 @@ static void on_roster(struct roster *r)
 {
     struct daemon *d = r->arg;
     const struct env *e = envs_by_id(d, &r->question.env);
-    struct provision_survey s = {.lacks_trails = roster_lacks_trails(r)};
+    struct provision_survey s = {0};
     uint64_t token = (uint64_t)(uintptr_t)r->call;
 
     if (e) {

@@ -37,12 +37,9 @@ static int by_id(const void *a, const void *b)
     const struct roster_row *x = a, *y = b;
     int order = vi_id_compare(&x->is.id, &y->is.id);
 
-    if (!order)
-        order = (x->round < y->round) - (x->round > y->round); /* the later one first */
     return order ? order : (x->host > y->host) - (x->host < y->host);
 }
 
-/* A host without trails tells no epochs either, and is taken at its word. */
 static bool claims(const struct roster *r, unsigned host, const struct roster_entry *e,
                    const struct roster_entry *trail)
 {
@@ -50,8 +47,7 @@ static bool claims(const struct roster *r, unsigned host, const struct roster_en
                          (!r->host[host].domain[0] || vi_id_equal(&e->env, &trail->env));
     bool has_arrived = e->epoch >= trail->epoch && !is_arriving(e);
 
-    return is_same_guest && !is_only_trail(e) && !is_trail(e) &&
-           (has_arrived || r->host[host].leaves_no_trails);
+    return is_same_guest && !is_only_trail(e) && !is_trail(e) && has_arrived;
 }
 
 static bool leads_on(const struct roster *r, const struct roster_row *row)
@@ -138,21 +134,13 @@ static void go_to_next_host(struct roster *r, struct roster_trail *t)
         end_in_silence(r, t, r->host[at].reply);
 }
 
-/* Returns how many rows from there on are of the same guest. Those of an earlier round are dropped
- * if a host has listed it in a later one. */
-static unsigned take_guest(struct roster *r, unsigned first)
+/* Returns how many rows from there on are of the same guest. */
+static unsigned rows_of_guest(const struct roster *r, unsigned first)
 {
     unsigned end = first + 1;
 
     while (end < r->n_rows && vi_id_equal(&r->row[end].is.id, &r->row[first].is.id))
         end++;
-
-    unsigned listed_in = 0;
-    for (struct roster_row *row = r->row + first; row < r->row + end; row++)
-        if (row->round < listed_in)
-            drop(row);
-        else if (!is_only_trail(&row->is))
-            listed_in = row->round;
     return end - first;
 }
 
@@ -168,7 +156,7 @@ bool roster_find_trails(struct roster *r)
         return false;
 
     for (unsigned first = 0, n; first < r->n_rows; first += n) {
-        n = take_guest(r, first);
+        n = rows_of_guest(r, first);
 
         const struct roster_row *open = open_trail(r, r->row + first, n);
         if (!open)
@@ -207,8 +195,8 @@ static void take_entry(struct roster *r, struct roster_trail *t, const struct ro
 
     if (e && claims(r, t->at, e, &t->is)) {
         end_at_its_host(r, t, e);
-    } else if (h->leaves_no_trails || (has_had_it && vi_id_equal(&e->gone_to, &h->id))) {
-        t->is_open = false; /* it has removed the guest, or can't say more */
+    } else if (has_had_it && vi_id_equal(&e->gone_to, &h->id)) {
+        t->is_open = false; /* it has removed the guest */
     } else if (has_had_it && e->epoch > t->is.epoch) {
         t->teller = t->at;
         t->is.epoch = e->epoch;
@@ -229,10 +217,8 @@ bool roster_trail_answered(struct roster *r, unsigned trail, int err, const uint
     struct roster_page p;
 
     VI_ASSERT(trail < r->n_trails && t->is_open);
-    if (roster_asks_in_older_words(r, &r->host[t->at], err))
-        return true;
     if (err || roster_page_decode(&p, &from_the_start, bytes, len)) {
-        end_in_silence(r, t, roster_reply_of(&r->host[t->at], err));
+        end_in_silence(r, t, roster_reply_of(err));
         return false;
     }
     if (p.unknown) {
@@ -256,7 +242,8 @@ int roster_trail_question(struct roster *r, unsigned trail, struct vi_id *to,
     vi_id_format(&t->is.id, q.name);
     while (t->is_open && vi_id_equal(&r->host[t->at].id, &r->self)) {
         uint8_t page[CALL_BODY_MAX];
-        int len = r->own(r->arg, out, (size_t)roster_question_for(&r->host[t->at], q, out), page);
+        int len =
+            r->own(r->arg, out, (size_t)encode_as(roster_question, &q, out, CALL_BODY_MAX), page);
 
         (void)roster_trail_answered(r, trail, len < 0 ? len : 0, page, len < 0 ? 0 : (size_t)len);
     }
@@ -266,7 +253,7 @@ int roster_trail_question(struct roster *r, unsigned trail, struct vi_id *to,
     *to = r->host[t->at].id;
     if (r->host[t->at].domain[0])
         q.env = t->is.env; /* it says what became of a guest only to that environment's home */
-    return roster_question_for(&r->host[t->at], q, out);
+    return encode_as(roster_question, &q, out, CALL_BODY_MAX);
 }
 
 void roster_drop_trails(struct roster *r)

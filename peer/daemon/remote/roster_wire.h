@@ -28,10 +28,10 @@ struct roster_question {
 struct roster_entry {
     struct vi_id id, env; /* env: zero if it is in none; only a visitor's disk has one */
     char name[ROSTER_NAME], state[ROSTER_STATE];
-    uint32_t vcpus, memory_mib; /* of its domain; every release takes 0 vCPUs for no domain */
+    uint32_t vcpus, memory_mib; /* of its domain; 0 vCPUs: it has none */
     unsigned n_ips;
     uint8_t ip[ROSTER_ADDRESSES][ROSTER_IP_BYTES]; /* IPv4 is mapped into IPv6 */
-    /* Of guest_status(). All are zero for a disk, and from a release without it. */
+    /* Of guest_status(). All are zero for a disk. */
     uint8_t status, reason;
     uint32_t age_ms;
     uint32_t max_mib, max_vcpus, max_disk_mib; /* what a grant limits, also while it is off */

@@ -39,8 +39,7 @@ static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_en
                  const struct remote_question *q, char *why, size_t cap)
 {
     if (!e)
-        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s runs a version of Violin that can't do this",
-                       d->me.name);
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s " CALL_UNKNOWN, d->me.name);
     if (!net_is_member(d, from))
         return 0; /* remote_narrow() has judged it */
     if (e->access & RPC_LOCAL)
@@ -88,7 +87,7 @@ static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, const 
         return NULL;
     }
 
-    if (e->access & RPC_CHANGES) /* hooks of release 0.3 know only this event */
+    if (e->access & RPC_CHANGES) /* hooks may wait for this event */
         daemon_tell(d, EVENT_OF_MEMBER, by.host, "%s orders `%s` here", by.host, e->name);
     rpc_run_for(&by, e, d, q->params, q->n_params, on_result, o);
     return o;

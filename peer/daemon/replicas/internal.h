@@ -32,7 +32,7 @@ struct replicas {
     struct notes {
         struct vi_id point; /* whose note is being written or read; zero: none */
         uint32_t revision;  /* that is being written */
-        bool may_be_due, agent_is_older;
+        bool may_be_due;
         char problem[REPLICA_WHY];
     } notes;
 

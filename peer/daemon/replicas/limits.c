@@ -21,7 +21,7 @@ static unsigned count_unheld(const struct daemon *d, const struct replica *r)
     return n;
 }
 
-/* A source of an earlier release doesn't say it. */
+/* The source may not have said it yet. */
 static unsigned count_disks(const struct daemon *d, const struct replica *r)
 {
     const struct point *newest = replica_newest(d, r);

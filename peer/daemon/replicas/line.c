@@ -15,9 +15,9 @@
 static const char *words_for(int err)
 {
     switch (err) {
-    case VI_ETIMEDOUT: return "doesn't answer";
-    case VI_EUNSUPPORTED: return "runs an older release, which sends no replicas";
-    case VI_EREFUSED: return "refuses this host, or runs an older release";
+    case VI_ETIMEDOUT:
+    case VI_EUNSUPPORTED: return call_failure_text(err);
+    case VI_EREFUSED: return "refuses this host";
     default: return "gives an answer that can't be read";
     }
 }

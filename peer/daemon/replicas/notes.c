@@ -1,7 +1,7 @@
 /* Keeps a copy of each point's description in the pool, where it outlives the system disk. Of the
  * store's and the pool's, the one with more edits counts.
  *
- * So the same turn gives the points of an earlier release their notes, and a host that was
+ * So the same turn gives a point its note, and a host that was
  * reinstalled or restored its descriptions and its schedules. */
 #include <stdio.h>
 #include <string.h>
@@ -45,7 +45,7 @@ bool notes_are_unread(const struct daemon *d)
 
 bool notes_are_due(const struct daemon *d)
 {
-    return d->replicas->notes.may_be_due && !d->replicas->notes.agent_is_older;
+    return d->replicas->notes.may_be_due;
 }
 
 const char *replicas_note_problem(const struct daemon *d)
@@ -59,10 +59,9 @@ static void conclude(struct daemon *d, struct point *p, int err, const char *det
     struct notes *n = &d->replicas->notes;
 
     n->point = (struct vi_id){0};
-    n->agent_is_older = err == VI_EUNSUPPORTED;
     if (p)
         p->note_again = err ? daemon_now() + AGAIN : 0;
-    if (p && err && !n->agent_is_older && err != VI_ENOTFOUND && err != VI_ECANCELED)
+    if (p && err && err != VI_ENOTFOUND && err != VI_ECANCELED)
         snprintf(n->problem, sizeof n->problem, "%s", detail[0] ? detail : vi_strerror(err));
 }
 

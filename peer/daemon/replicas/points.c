@@ -299,17 +299,11 @@ static void on_list(void *listing, int err, const char *detail, const struct dis
     (void)detail;
 
     free(listing);
-    if (err == VI_EUNSUPPORTED && !is_whole) {
-        points_list(l.d, l.then, l.arg);
-        return;
-    }
-
     if (!err)
         err = take_list(l.d, &l.replica, points, n);
     if (!err) {
         all->has_list |= is_whole;
         all->notes.may_be_due = true;
-        all->notes.agent_is_older = false;
         points_settle(l.d);
         prune_consider(l.d, is_whole ? NULL : &l.replica);
     }

@@ -542,7 +542,7 @@ static void add_members(struct survey *s)
 
 static void take_roster(struct survey *s, const struct roster *roster)
 {
-    s->has_trails = !roster_lacks_trails(roster) && !roster->unasked;
+    s->has_trails = !roster->unasked;
     for (const struct roster_host *h = roster->host; h < roster->host + roster->n_hosts; h++)
         take_silence(s, roster, h);
 

@@ -28,7 +28,7 @@ struct replica_question {
     struct vi_id env, guest, round;
     uint32_t offset;
     uint32_t bandwidth; /* KiB/s that the receiver allows; 0: any */
-    /* GUESTS. An earlier release sends neither, and is told of no omissions. */
+    /* GUESTS. */
     uint32_t every_s;           /* the source is to expect rounds so often */
     bool has_stopped;           /* it is to expect none */
     struct guest_choice chosen; /* the guests whose rounds it is to expect */

@@ -55,7 +55,6 @@ static void note_silent(struct inquiry *q, const struct vi_id *host)
              d->keyring->kept(d, host, &c) ? c.host : net_member_name(d, host));
 }
 
-/* A host of an earlier release can't tell, and never will. */
 static bool answer(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
     struct inquiry *q = state;
@@ -63,7 +62,7 @@ static bool answer(void *state, unsigned host, int err, const uint8_t *body, siz
 
     if (!err && len && !decode_as(shared_rival, &rival, body, len))
         note_rival(q, &rival, net_member_name(q->d, &q->hosts[host]));
-    else if (err ? err != VI_EUNSUPPORTED : len > 0)
+    else if (err || len)
         note_silent(q, &q->hosts[host]);
     return false;
 }

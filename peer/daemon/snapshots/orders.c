@@ -270,7 +270,7 @@ static int take_tally(struct order_host *h, const void *bytes, size_t len, char 
     return 0;
 }
 
-/* A removal may come between the check and the rollback. Earlier releases send no count. */
+/* A removal may come between the check and the rollback. Only that step sends a count. */
 static bool has_lost_snapshot(const struct order_host *h, const void *bytes, size_t len)
 {
     struct vi_reader r;
@@ -365,7 +365,7 @@ static const char *write_params(struct vi_writer *w, const struct order_host *h,
         return "snapshot.step";
 
     put_text(w, o->of_env ? "env" : "guest", o->subject);
-    if (h->remembers) /* so it isn't a released host, which would refuse this */
+    if (h->remembers)
         put_uint(w, "remembered", 1);
     if (!o->tallied)
         return "snapshot.tally";

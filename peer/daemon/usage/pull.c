@@ -36,7 +36,7 @@ struct pull {
     struct day_walk walk;
     struct usage_question question;
     vi_time asked;
-    bool older, had_rows, lacks_hosts;
+    bool had_rows, lacks_hosts;
     unsigned n, copied;
     struct usage_row row[BATCH + USAGE_PAGE_ROWS];
 };
@@ -67,9 +67,7 @@ struct usage_row usage_source_of(struct daemon *d, const struct pull_order *o)
 static void begin_question(struct pull *p)
 {
     bool totals = p->stage == PULL_TOTAL;
-    /* A domain's next representative may be of another release. If one told a day by guest and the
-     * other as a sum, it would count twice. */
-    bool by_guest = !totals && !p->older && !p->order.domain[0];
+    bool by_guest = !totals && !p->order.domain[0];
 
     p->question =
         (struct usage_question){.first = totals ? 0 : p->walk.first,
@@ -83,7 +81,7 @@ static void begin_question(struct pull *p)
 
 static enum pull_stage stage_after(const struct pull *p)
 {
-    if (p->stage == PULL_OWN && !p->order.domain[0] && !p->older)
+    if (p->stage == PULL_OWN && !p->order.domain[0])
         return PULL_TOTAL;
     if (p->stage == PULL_TOTAL && p->is.retired != p->was.retired)
         return PULL_RETIRED;
@@ -131,16 +129,8 @@ static bool store_batch(struct pull *p)
     return !err && p->copied < ROWS_MOST;
 }
 
-/* Returns whether the question is asked again. */
-static bool take_error(struct pull *p, int err)
+static bool asks_again(const struct pull *p, int err)
 {
-    if (err == VI_EPROTO && p->stage == PULL_OWN && !p->older) {
-        p->older = true;
-        begin_question(p);
-        return true;
-    }
-    if (err == VI_EUNSUPPORTED) /* its release counts nothing */
-        p->stage = PULL_DONE;
     return err == VI_ETIMEDOUT && p->order.domain[0] && daemon_now() - p->asked < USAGE_ABROAD_WAIT;
 }
 
@@ -150,7 +140,7 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *body, 
     struct usage_page page;
     (void)host;
     if (err || decode_as(usage_page, &page, body, len))
-        return take_error(p, err);
+        return asks_again(p, err);
 
     for (unsigned i = 0; i < page.n; i++)
         take_row(p, page.row[i]);

@@ -24,7 +24,7 @@ struct line {
 struct source {
     struct vi_id id, after;
     unsigned pages;
-    bool alive, knows_no_guests;
+    bool alive;
     enum usage_subject subject;
     struct usage_row copy;           /* the sum so far of the account that it is telling */
     char domain[ENV_DOMAIN_MAX];     /* that it represents; "": it is a member */
@@ -207,18 +207,9 @@ static void answer_client(void *state)
 /* ---- asking ---- */
 
 /* Returns whether the host is asked again. */
-static bool take_error(const struct report *r, struct source *s, int err)
+static bool take_error(struct source *s, int err)
 {
-    if (err == VI_EPROTO && s->subject == USAGE_RETIRED) { /* its release keeps no copies */
-        s->why = NULL;
-    } else if (err == VI_EPROTO && r->question.by_guest && !s->knows_no_guests) {
-        s->knows_no_guests = true;
-        return true;
-    } else if (err == VI_EUNSUPPORTED || err == VI_EREFUSED) {
-        s->why = roster_reply_text(ROSTER_OLDER);
-    } else if (err == VI_EIO) {
-        s->why = "can't use its store";
-    }
+    s->why = err == VI_EIO ? "can't use its store" : call_failure_text(err);
     return err == VI_ETIMEDOUT && s->domain[0] && daemon_now() - s->asked < USAGE_ABROAD_WAIT;
 }
 
@@ -241,7 +232,7 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *body, 
     struct source *s = &r->source[host];
     struct usage_page p;
     if (err || decode_as(usage_page, &p, body, len))
-        return take_error(r, s, err);
+        return take_error(s, err);
 
     for (unsigned i = 0; i < p.n; i++)
         take_row(r, s, &p.row[i]);
@@ -271,7 +262,6 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
         q.after = s->after;
         q.page = s->pages;
         q.subject = s->subject;
-        q.by_guest &= !s->knows_no_guests;
         if (!vi_id_equal(to, &r->d->me.id))
             return s->alive ? encode_as(usage_question, &q, out, CALL_BODY_MAX) : GATHER_SKIP;
         n = usage_answer_member(r->d, to, &q, out);

@@ -60,7 +60,6 @@ struct usage_question {
      * isn't used. */
     uint64_t ticket;
     unsigned page;
-    /* Earlier releases refuse a question that uses these. */
     bool by_guest;
     enum usage_subject subject;
 };

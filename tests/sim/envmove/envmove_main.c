@@ -64,7 +64,7 @@ static void hostile(void)
             m.kind = ENVMOVE_MSG_ASK;
             vi_rng_id(&ew->rng, &m.move);
             m.plan.env = ew->env[0].id;
-            m.plan.n = 1 + vi_rng_below(&ew->rng, ENVMOVE_GUESTS_BEFORE);
+            m.plan.n = 1 + vi_rng_below(&ew->rng, 16 /* so it fits into one datagram */);
             for (unsigned k = 0; k < m.plan.n; k++) {
                 vi_rng_id(&ew->rng, &m.plan.g[k].uuid);
                 m.plan.g[k].from = ew_host(0)->who->id;

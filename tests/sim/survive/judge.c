@@ -130,7 +130,7 @@ const char *sv_untidy(const struct sv_world *w, unsigned g)
     const char *left = NULL;
     if (!guest->ended && !sv_serves(w, g))
         return "it doesn't run";
-    if (!guest->ended && guest->wanted && !guest->at->released) {
+    if (!guest->ended && guest->wanted && !guest->at->ignores) {
         if (!sv_is_protected(w, g) || !view_of(guest->at, g, &v))
             return "it isn't protected";
         if (v.answering != v.entry->old_voters || v.entry->recipe != guest->recipe)

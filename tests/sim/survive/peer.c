@@ -12,26 +12,6 @@ int __real_handovers_step(struct handovers *h, vi_time now, const struct handove
 
 enum channel { CHANNEL_SURVIVE, CHANNEL_HANDOVER };
 
-/* Leaves out what an older host neither says nor reads. Returns the new length. */
-static size_t make_older(uint8_t *data, size_t len)
-{
-    uint8_t whole[SURVIVE_MESSAGE_MAX];
-    struct survive_item item;
-    struct vi_reader r;
-    struct vi_writer w;
-
-    memcpy(whole, data, len);
-    vi_reader_init(&r, whole, len);
-    vi_writer_init(&w, data, len);
-    vi_write_uint(&w, vi_read_uint(&r, UINT8_MAX));
-    while (r.p < r.end && !r.err) {
-        survive_item_read(&r, &item);
-        item.rides = item.swaps = item.awaited = item.relieved = item.drained = false;
-        survive_item_write(&w, &item);
-    }
-    return w.len;
-}
-
 static void send_to(struct sv_host *h, const struct vi_id *peer, enum channel channel,
                     const uint8_t *data, size_t len)
 {
@@ -39,8 +19,6 @@ static void send_to(struct sv_host *h, const struct vi_id *peer, enum channel ch
     uint8_t datagram[1 + HANDOVER_MESSAGE_MAX];
     datagram[0] = (uint8_t)channel;
     memcpy(datagram + 1, data, len);
-    if (channel == CHANNEL_SURVIVE && (h->older || to->older))
-        len = make_older(datagram + 1, len);
     h->w->datagrams++;
     if (sv_passes(h, to))
         world_send(h->w->engine, h->n, to->n, datagram, 1 + len);
@@ -112,7 +90,7 @@ void sv_peer_receive(struct sv_host *h, unsigned from, const uint8_t *data, size
         sv_tell_handovers(
             h, &(struct handover_event){
                    .kind = HANDOVER_EV_MESSAGE, .peer = *peer, .data = data + 1, .len = len - 1});
-    else if (!h->released)
+    else if (!h->ignores)
         sv_tell(h, &(struct survive_event){
                        .kind = SURVIVE_EV_MESSAGE, .id = *peer, .data = data + 1, .len = len - 1});
 }
@@ -125,7 +103,7 @@ static void look_after(struct sv_host *h, unsigned g)
     bool elsewhere = guest->at != h && sv_runs(&guest->at->place[g]) && sv_connected(h, guest->at);
     struct survive_view v;
     if (!survive_find(h->core, &guest->id, &v)) {
-        if (guest->wanted && sv_runs(p) && !h->released && !sv_is_orphan(h, g))
+        if (guest->wanted && sv_runs(p) && !h->ignores && !sv_is_orphan(h, g))
             sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_PROTECT, .id = guest->id});
     } else if (elsewhere && (v.role == SURVIVE_OWNER || v.role == SURVIVE_TAKING) &&
                sv_clock(h) - v.since > 5 * SURVIVE_TENURE) {

@@ -195,8 +195,6 @@ static void set_stage(struct play *p, bool trace)
             (struct world_net){VI_MSEC, 30 * VI_MSEC, 0.02, 0.02, 0.02, 3 * VI_SEC, 0};
     for (unsigned n = 0; n < story->hosts; n++) {
         w->host[n].no_hypervisor = story->no_hypervisor >> n & 1;
-        w->host[n].released = story->released >> n & 1;
-        w->host[n].older = story->older >> n & 1;
         w->host[n].no_watchdog = story->no_watchdog >> n & 1;
         if (story->skewed)
             sv_set_clock(&w->host[n], n ? 1.1 : 0.9);

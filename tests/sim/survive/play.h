@@ -75,7 +75,7 @@ struct sv_story {
     unsigned ends_on; /* the host */
     struct sv_act act[SV_ACTS];
     unsigned more_guests;
-    unsigned no_hypervisor, no_watchdog, released, older; /* masks of hosts */
+    unsigned no_hypervisor, no_watchdog; /* masks of hosts */
     bool homes;  /* see struct sv_world; also for some seeds of each story without `covered_from` */
     bool skewed; /* host 0 has the slowest clock, and all others the fastest */
     bool steady; /* it never takes protection away, so a guest must outlive any one fault */

@@ -62,8 +62,6 @@ const struct sv_story sv_stories[] = {
      .no_hypervisor = 1 << 2},
     {"five witnesses", 5, SV_RESTARTED_IN_TIME, SV_ALL,
      .act = {{SV_VOTER_FIVE, 0, 8}, {SV_KILL, 4, 0}, {SV_KILL, 0, 30}, {SV_VOTER_THREE, 0, 5}}},
-    {"hosts of the last release", 5, SV_RESTARTED_IN_TIME, SV_ALL,
-     {{SV_PROTECT, 0, 15}, {SV_MIGRATE, 1, 45}, {SV_KILL, 0, 30}}, .released = 1 << 1 | 1 << 3},
     {"cut off while a copy is dropped", 3, SV_RESTARTED, SV_ALL,
      {{SV_AT_POINT, 0, 0}, {SV_ISOLATE, 0, 0}, {SV_CHANGE_RECIPE, 0, 35}, {SV_REJOIN, 0, 5}},
      .point = {"survive.proposed", "survive.proposed"}, .spared = true},
@@ -109,10 +107,6 @@ const struct sv_story sv_stories[] = {
     {"source reboots before it stays", 3, SV_KEEPS_MEMORY, 1,
      {{SV_AT_POINT, 0, 0}, {SV_KILL, 0, 0}, {SV_MIGRATE, 1, 4}, {SV_REVIVE, 0, 30}},
      .point = {"handover.owned.journalled", "handover.owned.journalled"}},
-    {"to an older standby and back", 3, SV_UNDISTURBED, 0,
-     {{SV_MIGRATE, 1, 15}, {SV_MIGRATE, 0, 15}}, .older = 1 << 1},
-    {"past an older standby and witness", 4, SV_UNDISTURBED, 0,
-     {{SV_MIGRATE, 3, 15}, {SV_MIGRATE, 0, 15}}, .older = 1 << 1 | 1 << 2},
     {"to a standby that isn't ready", 3, SV_UNDISTURBED, 1,
      {{SV_AT_POINT, 0, 0}, {SV_UNREADY_STANDBY, 1, 0}, {SV_MIGRATE, 1, 15}},
      .point = {"handover.reserve.sent", "handover.reserve.sent"}, .spared = true},
@@ -206,7 +200,7 @@ static void do_to_host(struct sv_host *h, enum sv_deed deed)
         h->filled = true;
         h->store_full++;
         break;
-    case SV_IGNORE: h->released = !h->released; break;
+    case SV_IGNORE: h->ignores = !h->ignores; break;
     case SV_FREEZE: sv_strike(h, SV_HANG); break;
     case SV_THAW: sv_mend(h, SV_HANG); break;
     case SV_WIPE:

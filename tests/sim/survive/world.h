@@ -88,9 +88,8 @@ struct sv_host {
     struct sv_world *w;
     unsigned n;
     struct vi_id id;
-    bool no_hypervisor, no_watchdog,
-        released; /* released: of the release that knows no protection */
-    bool older;   /* of the release that knows protection, but drops the standby for a migration */
+    bool no_hypervisor, no_watchdog;
+    bool ignores; /* see SV_IGNORE */
     bool crowded, drained, starts_fail, killed, filled, unready_standby, unready_target;
     /* These count what wants the host to be so. sv_apply() makes it so. */
     unsigned off, hung, agent_hung, crashed, paused, stopped, deaf, mute, store_full;

@@ -19,7 +19,7 @@ struct provision_loads {
 unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
                               struct provision_host out[PROVISION_HOSTS]);
 /* Brings a copy of l up to date, and calls its `done`, but never before this has returned. A host
- * that is silent or runs an earlier release stays as it was. Returns 0 or VI_ENOMEM. */
+ * that is silent stays as it was. Returns 0 or VI_ENOMEM. */
 int provision_ask_loads(const struct provision_loads *l);
 /* Another domain is answered only while this host takes part in one of its environments. */
 int provision_load_answer(struct daemon *d, const struct vi_id *from, uint8_t *out);

@@ -24,11 +24,9 @@ _Static_assert(PROVISION_DOMAIN > CERT_NAME_MAX && PROVISION_DOMAINS == ENV_ALLO
 
 /* ---- other domains ---- */
 
-/* An earlier release tells only what is used. */
 static struct place_domain of_summary(const struct federation_summary *s)
 {
-    return (struct place_domain){s->memory_free_mib * 1024, s->cpu_pct,
-                                 s->cpu_claimed_pct ? s->cpu_claimed_pct : s->cpu_used_pct};
+    return (struct place_domain){s->memory_free_mib * 1024, s->cpu_pct, s->cpu_claimed_pct};
 }
 
 unsigned provision_domains(void *daemon, const struct vi_id *env,
@@ -164,8 +162,6 @@ static void on_invited(void *arg, int err, const uint8_t *body, size_t len)
         return;
 
     s->inviting = false;
-    if (err == VI_EPROTO)
-        refuse(s, "its Violin is too old for that");
     if (err || provision_answer_decode(&a, body, len))
         return;
 
@@ -222,7 +218,7 @@ static void list_known(struct daemon *d, struct host_search *s, const struct env
             s->loads.host[s->loads.n++] = (struct provision_host){.id = h.id};
 }
 
-/* A host of an earlier release follows no invitation, so the job goes on without it in the end. */
+/* A host may never follow the invitation, so the job goes on without it in the end. */
 static void await_hosts(struct daemon *d, struct host_search *s, const struct provision_search *q)
 {
     const struct env *e = envs_by_id(d, &q->env);

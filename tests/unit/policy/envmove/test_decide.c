@@ -11,7 +11,6 @@ static void answer(unsigned host, const struct envmove_msg *asked)
     memset(&m, 0, sizeof m);
     m.kind = ENVMOVE_MSG_SEEN;
     m.n = asked->n;
-    m.more = asked->more;
     m.seen = (struct envmove_seen){.total_kb = 8 * (uint64_t)GIB,
                                    .free_kb = 4 * GIB,
                                    .capacity_pct = 100,

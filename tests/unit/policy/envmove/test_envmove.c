@@ -365,7 +365,6 @@ static void test_largest_messages(void **state)
         m.seen.free_kb = -(int64_t)m.seen.total_kb;
         m.seen.free_pct = -100000;
         m.seen.n = ENVMOVE_LISTED;
-        m.more = m.large = true;
         for (unsigned i = 0; i < ENVMOVE_LISTED; i++) {
             m.seen.guest[i].traffic = m.seen.guest[i].traffic_behind = 1e9;
             m.seen.guest[i].placed_s = UINT32_MAX;
@@ -391,11 +390,6 @@ static void test_largest_messages(void **state)
             assert_memory_equal(&back.plan, &m.plan, sizeof m.plan);
         for (int cut = 0; cut < n; cut++)
             assert_int_not_equal(envmove_decode(&back, b, (size_t)cut), 0);
-
-        m.plan.n = ENVMOVE_GUESTS_BEFORE; /* an earlier release takes no parts */
-        m.seen.n = ENVMOVE_SEEN;
-        m.large = false;
-        assert_in_range(envmove_encode(&m, b, sizeof b), 1, ENVMOVE_MESSAGE_MAX);
     }
     g.move = boot;
     g.phase = GRANT_GO;
@@ -406,64 +400,6 @@ static void test_largest_messages(void **state)
     assert_int_equal(envmove_record_decode(&is_lease, &g2, &e2, &boot2, b, (size_t)n), 0);
     assert_true(!is_lease && g2.phase == GRANT_GO && g2.ballot == 5 && vi_id_equal(&boot, &boot2));
     assert_memory_equal(&g2.plan, &g.plan, sizeof g.plan);
-}
-
-/* Word for word what the first version reads and writes: thirteen values, flags of two bits,
- * nothing after them. */
-static int read_as_before(const uint8_t *data, size_t len, struct vi_id *move, uint64_t *flags)
-{
-    struct vi_reader r;
-    struct vi_id id;
-    vi_reader_init(&r, data, len);
-    if (vi_read_array(&r, 32) != 13 || vi_read_uint(&r, 255) != 1 ||
-        vi_read_uint(&r, ENVMOVE_MSG_SHIFTED) != ENVMOVE_MSG_SEEN)
-        return VI_EPROTO;
-    vi_read_id(&r, move);
-    for (unsigned i = 0; i < 9; i++)
-        (void)vi_read_int(&r, -((int64_t)1 << 40), (int64_t)1 << 40);
-    if (vi_read_array(&r, ENVMOVE_SEEN * 6) != 6)
-        return VI_EPROTO;
-    vi_read_id(&r, &id);
-    vi_read_id(&r, &id);
-    for (unsigned i = 0; i < 3; i++)
-        (void)vi_read_uint(&r, UINT64_MAX);
-    *flags = vi_read_uint(&r, 3);
-    return vi_read_end(&r);
-}
-
-/* Hosts are upgraded one by one: an older one is told what it understands, and what it says is
- * understood. */
-static void test_an_older_peer(void **state)
-{
-    static struct envmove_msg m, back;
-    struct vi_id move = {{0}};
-    uint8_t b[ENVMOVE_MESSAGE_MAX];
-    uint64_t flags;
-    int n;
-    (void)state;
-    for (unsigned more = 0; more < 2; more++) { /* which question is it? */
-        memset(&m, 0, sizeof m);
-        m.kind = ENVMOVE_MSG_LOOK;
-        m.more = more;
-        n = envmove_encode(&m, b, sizeof b);
-        assert_true(n > 0);
-        assert_int_equal(envmove_decode(&back, b, (size_t)n), 0);
-        assert_int_equal(back.more, more);
-    }
-    memset(&m, 0, sizeof m);
-    m.kind = ENVMOVE_MSG_SEEN;
-    m.n = 77;
-    m.seen.n = 1;
-    m.seen.guest[0] = (struct envmove_guest){.age = VI_HOUR, .stays = true, .movable = true};
-    n = envmove_encode(&m, b, sizeof b);
-    assert_int_equal(read_as_before(b, (size_t)n, &move, &flags), 0);
-    assert_int_equal(flags, 1);
-    assert_int_equal(envmove_decode(&back, b, (size_t)n), 0); /* as its answer, too */
-    assert_true(back.seen.guest[0].age == 0 && !back.seen.guest[0].stays &&
-                back.seen.guest[0].movable);
-    m.more = true;
-    n = envmove_encode(&m, b, sizeof b);
-    assert_int_equal(read_as_before(b, (size_t)n, &move, &flags), VI_EPROTO);
 }
 
 static bool anywhere(void *arg, const struct vi_id *env)
@@ -546,7 +482,6 @@ int main(void)
                                        cmocka_unit_test(test_does_not_pay),
                                        cmocka_unit_test(test_the_older_goes),
                                        cmocka_unit_test(test_largest_messages),
-                                       cmocka_unit_test(test_an_older_peer),
                                        cmocka_unit_test(test_traffic_over_the_link_counts),
                                        cmocka_unit_test(test_parts_make_their_message)};
     return cmocka_run_group_tests(tests, NULL, NULL);

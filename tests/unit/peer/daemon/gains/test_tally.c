@@ -177,7 +177,7 @@ static void an_announcement_is_for_the_next_move_to_another_domain(void **unused
     assert_true(list().gain[0].expected <= 0);
 
     report(GAIN_BEGINS, "venus", 0, 0);
-    answer(due(), busy(0), GAIN_OLDER);
+    answer(due(), busy(0), GAIN_SILENT);
     now += VI_HOUR; /* its disks are large */
     report(GAIN_LEFT, "venus", 0, 0);
     migrate("venus", 1, 0);
@@ -235,7 +235,7 @@ static void it_says_why_nothing_was_measured(void **unused)
         const char *why;
     } cases[] = {
         {{.running = true, .share = 1}, GAIN_SILENT, TALLY_TRIES, "h2 did not answer"},
-        {{.running = true, .share = 1}, GAIN_OLDER, TALLY_TRIES, "h2 runs an earlier release"},
+        {{.running = true, .share = 1}, GAIN_REFUSED, TALLY_TRIES, "h2 did not answer"},
         {{.running = true, .young = true},
          0,
          TALLY_TRIES,

@@ -144,6 +144,13 @@ static void test_hostile(void **unused)
     assert_int_equal(a.answered, 0);
 }
 
+static void test_a_refusal_is_silence(void **state)
+{
+    (void)state;
+    assert_string_equal(call_failure_text(VI_EUNSUPPORTED), CALL_UNKNOWN);
+    assert_string_equal(call_failure_text(VI_EREFUSED), call_failure_text(VI_ETIMEDOUT));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -153,6 +160,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_bound, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_hostile, set_up, tear_down),
+        cmocka_unit_test(test_a_refusal_is_silence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,7 +30,7 @@ static void survey_host(const struct host *h, struct provision_survey *s)
         if (is_node && !vi_id_equal(&g->is.uuid, &w.recovered) &&
             !(is_away && is_kept_anywhere(&g->is.uuid)))
             s->guest[s->n_guests++] = (struct provision_found){
-                g->is.uuid, h->id, .is_node = true, .in_transit = is_away,
+                g->is.uuid, h->id, .in_transit = is_away,
                 .number = guest_has_left(&g->is) ? g->is.left.number : g->is.number};
     }
 }

@@ -16,7 +16,7 @@ static struct vi_rng rng;
 static struct calls *asker, *others; /* `others` answers for all hosts */
 static struct roster_entry guests[HOSTS][EACH];
 static vi_time now;
-static unsigned answering, silent, older; /* hosts; HOSTS: none */
+static unsigned answering, silent, refusing, ignorant; /* hosts; HOSTS: none */
 static bool over;
 
 static struct datagram {
@@ -46,7 +46,9 @@ static int answer(void *arg, const struct vi_id *from, unsigned method, const ui
                   size_t len, uint8_t *out)
 {
     (void)arg, (void)from, (void)method;
-    return answering == older ? VI_EUNSUPPORTED : tell(&answering, body, len, out);
+    if (answering == refusing)
+        return VI_EREFUSED;
+    return answering == ignorant ? VI_EUNSUPPORTED : tell(&answering, body, len, out);
 }
 
 static void to_others(void *arg, const struct vi_id *peer, const uint8_t *data, size_t len)
@@ -81,9 +83,9 @@ static void judge(struct roster *r)
 {
     unsigned at = 0;
     for (unsigned h = 0; h < HOSTS; h++) {
-        assert_int_equal(r->host[h].reply, h == silent  ? ROSTER_SILENT
-                                           : h == older ? ROSTER_OLDER
-                                                        : ROSTER_ANSWERS);
+        assert_int_equal(r->host[h].reply, h == silent || h == refusing ? ROSTER_SILENT
+                                           : h == ignorant              ? ROSTER_LACKS_CALL
+                                                                        : ROSTER_ANSWERS);
         for (unsigned i = 0; i < EACH && r->host[h].reply == ROSTER_ANSWERS; i++, at++) {
             assert_int_equal(r->row[at].host, h);
             assert_memory_equal(&r->row[at].is, &guests[h][i], sizeof guests[h][i]);
@@ -108,6 +110,8 @@ static vi_time gather(void)
     struct gathers *all = gathers_new(asker);
     for (unsigned h = 0; h < HOSTS; h++)
         plan.host[h].id = id_of(h);
+    if (refusing < HOSTS)
+        strcpy(plan.host[refusing].domain, "away");
 
     now = 0;
     over = false;
@@ -125,7 +129,7 @@ static vi_time gather(void)
 static void test_ten_thousand_guests(void **unused)
 {
     (void)unused;
-    silent = older = HOSTS;
+    silent = refusing = ignorant = HOSTS;
     vi_time took = gather();
     printf("%d guests on %d hosts, 40 ms away: %.2f s\n", HOSTS * EACH, HOSTS,
            (double)took / VI_SEC);
@@ -192,7 +196,8 @@ static void test_hosts_that_lack(void **unused)
 {
     (void)unused;
     silent = 7;
-    older = 150;
+    refusing = 90;
+    ignorant = 150;
     (void)gather();
 }
 

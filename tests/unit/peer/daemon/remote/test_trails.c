@@ -26,7 +26,7 @@ static struct {
     struct calls *asker, *others; /* `others` answers for all hosts */
     struct memory of[HOSTS][GUESTS];
     unsigned at[GUESTS]; /* NONE: it is between two hosts, or removed */
-    unsigned answering, silent, released, unknown, foreign;
+    unsigned answering, silent, unknown, foreign;
     unsigned n_sent;
     struct datagram {
         unsigned to;
@@ -81,8 +81,6 @@ static int tell(unsigned host, const uint8_t *body, size_t len, uint8_t *out)
     struct vi_id wanted;
 
     assert_int_equal(decode_as(roster_question, &q, body, len), 0);
-    if (q.trails && host == w.released)
-        return VI_EPROTO;
 
     bool is_for_one = !vi_id_parse(&wanted, q.name);
     for (unsigned i = 0; i < GUESTS; i++) {
@@ -204,7 +202,7 @@ static void world_new(unsigned seed)
 {
     memset(&w, 0, sizeof w);
     vi_rng_seed(&w.rng, seed);
-    w.silent = w.released = w.unknown = w.foreign = NONE;
+    w.silent = w.unknown = w.foreign = NONE;
     for (unsigned i = 0; i < GUESTS; i++) {
         w.at[i] = i % HOSTS;
         w.of[w.at[i]][i] = (struct memory){1, w.at[i], true};
@@ -245,13 +243,10 @@ static void leave_before_the_question(unsigned next_host)
 static void test_a_guest_leaves_for_a_host_that_has_answered(void **unused)
 {
     (void)unused;
-    for (int is_released = 0; is_released <= 1; is_released++) {
-        world_new(1);
-        w.released = is_released ? 1 : NONE;
-        survey(leave_before_the_question);
-        assert_true(w.rows[1] == 1 && w.found_on[1] == 0 && !w.in_transit[1]);
-        assert_true(w.rows[2] == 1 && w.rows[6] == 1);
-    }
+    world_new(1);
+    survey(leave_before_the_question);
+    assert_true(w.rows[1] == 1 && w.found_on[1] == 0 && !w.in_transit[1]);
+    assert_true(w.rows[2] == 1 && w.rows[6] == 1);
 }
 
 static void test_how_trails_end(void **unused)
