@@ -308,7 +308,7 @@ class Lab:
             c = dict(conf(n) if conf else {})
             self.hosts.append(Host(self, n, c.pop("cpus", cpus), c.pop("memory", memory), c))
 
-    def form(self, domain="lab", invitation=()):
+    def form(self, domain="lab", invitation=("--operate",)):
         """init on the first host, invite and join on the others; every peer running and known.
 
         `invitation` has the options of `violin invite`."""
@@ -320,9 +320,10 @@ class Lab:
             h.violin("join", "--host", h.name, token)
             h.start()
         self.wait_members(len(self.hosts))
-        for h in self.hosts[1:]:
-            wait_for(f"{h.name} knows what {first.name} may order",
-                     lambda h=h: [m for m in h.json("members") if m["name"] == first.name and m["capabilities"]], 60)
+        operators = {h.name for h in (self.hosts if "--operate" in invitation else [first])}
+        for h in self.hosts:
+            wait_for(f"{h.name} knows what the others may order",
+                     lambda h=h: operators <= {m["name"] for m in h.json("members") if m["capabilities"]}, 60)
 
     def wait_members(self, n, hosts=None, seconds=60):
         for h in hosts or self.hosts:

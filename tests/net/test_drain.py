@@ -6,7 +6,7 @@ from harness import main, part, test
 from lab import Lab, wait_for
 
 lab = Lab(hosts=3)
-lab.form()
+lab.form(invitation=[])
 h1, h2, h3 = lab.hosts
 h1.violin("env", "create", "cell")
 bridge = h1.json("env", "show", "cell")["bridge"]
@@ -30,7 +30,7 @@ def wrong_orders():
     assert r.returncode == 1 and "no living member" in r.stderr, r
     for order in (["drain", "host3"], ["undrain", "host1"]):
         r = h2.violin(*order, check=False)
-        assert r.returncode == 1 and "may neither admit nor revoke" in r.stderr, r
+        assert r.returncode == 1 and "lacks the capability `operate`" in r.stderr, r
     for order in (["drain", ""], ["undrain", ""], ["migrate", "g0", ""]):
         r = h1.violin(*order, check=False)
         assert r.returncode == 1 and "the name of the host is empty" in r.stderr, r
@@ -102,7 +102,7 @@ def one_cannot():
 
 @test
 def from_another_host():
-    """a host that may admit hosts has another one drained, waits for it, and lets it take guests again"""
+    """a host with `operate` has another one drained, waits for it, and lets it take guests again"""
     for h in (h2, h3):
         h.sim(f"destroy fill-{h.name}")
     h1.violin("undrain")

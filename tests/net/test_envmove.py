@@ -67,7 +67,7 @@ def form(hosts, domain):
     hosts[0].violin("init", "--domain", domain, "--host", hosts[0].name)
     hosts[0].start()
     for h in hosts[1:]:
-        h.violin("join", "--host", h.name, hosts[0].json("invite")["token"])
+        h.violin("join", "--host", h.name, hosts[0].json("invite", "--operate")["token"])
         h.start()
     lab.wait_members(3, hosts)
 

@@ -70,7 +70,7 @@ def within_the_domain():
 @test
 def to_another_domain():
     """the environment that may goes to the other domain as a whole; what may not stays, with its reason, near the deadline in a warning"""
-    h2.violin("drain", "host1", check=False)  # may not: it neither admits nor revokes
+    h2.violin("drain", "host1", check=False)  # may not: it lacks `operate`
     h1.violin("drain", "host1", "--deadline", "8m")
     names = {h.name for h in venus}
     wait_for("a and b are in venus", lambda: all([h.name in names for h in lab.where(g)] == [True] for g in ("a", "b")), 240, 1)

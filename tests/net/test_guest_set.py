@@ -59,7 +59,7 @@ def has_stored(h, text):
 def begin():
     """shop-1, which Violin has made, runs on host2"""
     global bridge
-    lab.form()
+    lab.form(invitation=[])
     with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
         f.write("a kernel")
     for h in lab.hosts:

@@ -57,7 +57,7 @@ def form():
     os.mkdir(f"{lab.dir}/own", 0o755)
     with open(h1.conf, "a") as f:
         f.write(f'disk-adopt = {{"{lab.dir}/own"}}\n')
-    lab.form()
+    lab.form(invitation=[])
 
     said(f"image add {write('vmlinuz', 'a kernel')}")
     said("image add " + str(write("debian", (os.urandom(510) + b"\x55\xaa").ljust(1 << 20, b"\0"))))

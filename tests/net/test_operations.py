@@ -15,7 +15,7 @@ def in_own_lab(f):
     def alone():
         global lab, h1, slow, h3, bridge
         with Lab(hosts=3, settings={"settle-time": 0}, conf=lambda n: {"migration-bandwidth": int(n == 2)}) as lab:
-            lab.form()
+            lab.form(invitation=[])
             h1, slow, h3 = lab.hosts  # only h1 may operate
             bridge = h1.json("env", "create", "shop")["bridge"]
             for h in lab.hosts:

@@ -64,7 +64,7 @@ def guest_on(h):
 def form():
     """ada owns physics, with a guest on each host"""
     global sshd
-    lab.form()
+    lab.form(invitation=[])
     with open(kernel := lab.dir + "/vmlinuz", "w") as f:
         f.write("a kernel")
     h1.violin("image", "add", kernel)

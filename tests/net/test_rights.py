@@ -5,6 +5,7 @@ import sys
 
 from harness import main, needs, part, test
 from lab import ROOT, Lab, run, wait_for
+from mortal import running_on
 
 lab = Lab(hosts=4, settings={"settle-time": 0})
 h1, h2, late, plain = lab.hosts
@@ -52,7 +53,8 @@ part("first", form)
 @test
 def a_withdrawal():
     """every change is refused, and other capabilities don't undo that"""
-    join(h2)
+    join(h2, "--operate")
+    h2.learns(h2, "operate")
     has_right(h2, True)
     h2.violin("env", "create", "early", "--priority", "70")
     wait_for("both know both", lambda: h1.json("env", "show", "early")["priority"] == 70 and "db" in environments(h2))
@@ -61,7 +63,7 @@ def a_withdrawal():
     wait_for("the later delegation", lambda: member(h2, h2)["capabilities"] == "renew")
     has_right(h2, False)
     for line in ("create new", "stop db", "start db", "remove db --force", "limit db 5", "allow db venus",
-                 "move db venus", "priority db 1", "memory db --min-memory 32", "protect db"):
+                 "priority db 1", "memory db --min-memory 32", "protect db"):
         assert NO_RIGHT in fails(h2, "env", *line.split()), line
 
 
@@ -90,7 +92,6 @@ def an_invitation_without_it():
     has_right(late, False)
     wait_for("host2's environment", lambda: late.json("env", "show", "early")["priority"] == 70)
     assert NO_RIGHT in fails(late, "env", "remove", "db", "--force")
-    wait_for("its withdrawal has come", lambda: NO_RIGHT in fails(late, "env", "move", "db", "venus"))
 
     for words, wanted in ("env", True), ("operate --no-env", False), ("operate", True):
         h1.violin("delegate", late.name, *words.split())
@@ -100,19 +101,36 @@ def an_invitation_without_it():
 
 
 @test
-@needs(an_invitation_without_it)
-def hosts_keep_what_they_could_do():
-    """one that never had the right orders moves until that is withdrawn"""
-    h1.violin("delegate", late.name, "admit")
-    wait_for("it may admit", lambda: late.json("cert")["capabilities"] == "admit")
-    assert "can still move" in late.violin("invite", "--no-env").stderr
-    join(plain, by=late)
-    has_right(plain, False)
-    wait_for("it knows db", lambda: "db" in environments(plain))
-    assert "not federated" in fails(plain, "env", "move", "db", "venus")
+@needs()
+def a_host_without_operate_keeps_to_its_own():
+    """the others refuse what it signs or orders for their guests"""
+    join(plain)
+    h1.violin("drain", h1.name, "--deadline", "1h")
+    plain.violin("image", "add", lab.dir + "/vmlinuz")
+    wait_for("it knows the drain", lambda: member(h1, plain).get("draining"))
+    h1.violin("env", "lock", "db")
+    plain.order(*"env create mine --guests 2 --kernel vmlinuz --memory 64 --disk 4M".split())
+    h1.violin("undrain")
+    for line in "stop mine --force", "start mine", "resize mine 1 --yes", "remove mine --force":
+        plain.order("env", *line.split())
+    for option in "--bridge xenbr0", "--priority 90", "--allow venus":
+        assert "`operate`" in fails(plain, "env", "create", "new", *option.split()), option
+    wait_for("nothing of that is left", lambda: environments(h1) == environments(plain) and "mine" not in environments(h1))
+    assert "new" not in environments(plain)
 
-    h1.violin("delegate", plain.name, "none")
-    wait_for("its withdrawal has come", lambda: NO_RIGHT in fails(plain, "env", "move", "db", "venus"))
+    plain.stop()
+    plain.start(env={"VIOLIN_IGNORES_RIGHTS": "1"})
+    wait_for("it knows db", lambda: plain.json("env", "show", "db")["hosts"])
+    before = h1.json("env", "show", "db")
+    for line in "unlock db", "allow db venus", "priority db 1", "limit db 1":
+        plain.violin("env", *line.split())
+    assert "refuses this host" in fails(plain, "env", "stop", "db", "--force")
+    plain.violin("env", "create", "later")
+    wait_for("a later record of it has come", lambda: "later" in environments(h1))
+    after = h1.json("env", "show", "db")
+    assert all(after.get(key) == before.get(key) for key in ("locked", "allowed", "priority", "bandwidth_mib_s"))
+    assert after["locked"] and running_on(lab.where("db-1")[0]) == {"db-1"}
+    plain.stop()
 
 
 @test

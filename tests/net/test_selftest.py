@@ -69,7 +69,7 @@ def cut_power(h):
 
 @test
 def forms():
-    lab.form()
+    lab.form(invitation=[])
     with open(KERNEL, "wb") as f:
         f.write(bytes(range(256)))
     h1.violin("image", "add", KERNEL)

@@ -11,7 +11,7 @@ from mortal import kill
 MIB = 1 << 20
 lab = Lab(hosts=3, memory=4096, settings={"protect-tenure": 60, "settle-time": 0, "mode": "observe"})
 h1, h2, h3 = lab.hosts
-lab.form()
+lab.form(invitation=[])
 GUESTS = ["shop-1", "shop-2", "shop-3"]
 homes = {}
 

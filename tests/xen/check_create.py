@@ -143,7 +143,7 @@ def starts():
         configured(h)
     h1.violin("init --domain lab")
     h1.start()
-    h2.violin("join " + h1.json("invite")["token"])
+    h2.violin("join " + h1.json("invite --operate")["token"])
     h2.start()
     know_each_other((h1, h2), 180)
     for h in (h1, h2):

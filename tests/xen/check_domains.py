@@ -183,7 +183,7 @@ def starts():
     for (first, second), name in ((mars, "mars"), (venus, "venus")):
         first.violin(f"init --domain {name}")
         first.start()
-        second.violin("join " + first.json("invite")["token"])
+        second.violin("join " + first.json("invite --operate")["token"])
         second.start()
         know_each_other((first, second))
     h1.violin(f"federate {card(h3)} --guests 0")

@@ -38,8 +38,7 @@ static int do_invite(struct cli_client *c, struct args *a)
     const struct cli_param *p =
         CLI_PARAMS(P_NUMBER("uses", uses), P_NUMBER("ttl_s", ttl), P_FLAG("operate", a->operate),
                    P_FLAG("no_env", a->no_env));
-    if (!(err = cli_order(c, a, "invite", p, &r)))
-        cli_print_doubts(&r);
+    err = cli_order(c, a, "invite", p, &r);
     if (err || a->json)
         return err;
     const char *when = cli_shown(&r, "expires_at", CLI_DATE);
@@ -228,9 +227,9 @@ const struct cli_command cli_keys_commands[] = {
              "admit\tInvite and admit hosts.\n"
              "renew\tRenew certificates.\n"
              "revoke\tRevoke keys.\n"
-             "env\tChange environments, and give that right to the hosts that it admits.\n"
+             "env\tCreate environments, and give that right to the hosts that it admits.\n"
              "federate\tSpeak for the domain to other domains.\n"
-             "operate\tChange something on other hosts. The five others together include it.\n"
+             "operate\tChange environments and other hosts. The five others together include it.\n"
              "none\tTake all of these back, and the right to change environments.\n"
              "The authority's key must be on this host. Afterwards it may be kept offline.",
      .options = delegate_options,

@@ -81,6 +81,17 @@ bool keyring_may_change_envs(const struct keyring *k, const struct cert *c)
     return c->caps & CERT_ENV && !keyring_env_withdrawn(k, c->ed);
 }
 
+bool keyring_operates(const struct keyring *k, const struct cert *c, vi_time wall)
+{
+    return caps_operate(find_delegation(k, c->ed) ? keyring_caps(k, c->ed, wall) : c->caps);
+}
+
+bool keyring_has_operated(const struct keyring *k, const struct cert *c)
+{
+    const struct delegation *d = find_delegation(k, c->ed);
+    return caps_operate(d ? d->d.caps : c->caps);
+}
+
 const struct cert_delegation *keyring_mine(const struct keyring *k, uint32_t cap, vi_time wall,
                                            struct vi_id *authority)
 {

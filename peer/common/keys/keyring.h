@@ -100,6 +100,11 @@ uint32_t keyring_caps(const struct keyring *k, const uint8_t ed[CERT_KEY], vi_ti
 #define DELEGATION_NO_ENV 128U
 bool keyring_env_withdrawn(const struct keyring *k, const uint8_t ed[CERT_KEY]);
 bool keyring_may_change_envs(const struct keyring *k, const struct cert *c);
+/* Has the host `operate`? Until a delegation is known, its certificate counts: a new member may get
+ * the first host's records before its delegation. */
+bool keyring_operates(const struct keyring *k, const struct cert *c, vi_time wall);
+/* The same for what it has signed, which outlasts the delegation's end, but not its withdrawal. */
+bool keyring_has_operated(const struct keyring *k, const struct cert *c);
 /* Our own delegation, if it has the right `cap` now, or NULL. *authority is the authority that gave
  * it. */
 const struct cert_delegation *keyring_mine(const struct keyring *k, uint32_t cap, vi_time wall,

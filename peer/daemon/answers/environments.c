@@ -141,7 +141,10 @@ void answers_do_env_create(struct daemon *d, struct rpc_call *call)
         return;
     }
 
-    err = envs_create_alike(d, name, (unsigned)shares, strict == 1, bridge, why, sizeof why);
+    bool changes_it = priority != ENV_PRIORITY || allowed.n;
+    err = changes_it ? net_check_change_right(d, why, sizeof why) : 0;
+    if (!err)
+        err = envs_create_alike(d, name, (unsigned)shares, strict == 1, bridge, why, sizeof why);
     if (!err && priority != ENV_PRIORITY)
         err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
     if (!err)
@@ -192,8 +195,10 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "sharing", 1, &sharing))
         return;
 
-    m = (struct env_migration){(uint32_t)pause, .packing_off = !packing, .sharing_off = !sharing,
-                               .min_mib = e->migration.min_mib, .lost = e->migration.lost};
+    m = e->migration;
+    m.max_pause_ms = (uint32_t)pause;
+    m.packing_off = !packing;
+    m.sharing_off = !sharing;
     uint64_t parts = if_given(call, "max_pause_ms", ENV_PART_MAX_PAUSE) |
                      if_given(call, "packing", ENV_PART_PACKING_OFF) |
                      if_given(call, "sharing", ENV_PART_SHARING_OFF);
@@ -375,6 +380,10 @@ void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
         return;
 
     const struct env *e = envs_by_name(d, order->name);
+    char why[300];
+    if (rpc_failed(call, envs_may_remove(d, e, why, sizeof why), why))
+        return;
+
     order->d = d;
     order->call = call;
     order->force = force == 1;

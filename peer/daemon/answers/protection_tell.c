@@ -132,9 +132,9 @@ static void rehearse(struct daemon *d, const struct vi_id *from,
             return;
     if (!all)
         snprintf(refusal, PROTECT_WHY, "it is out of memory");
-    else if (!vi_id_equal(from, &d->me.id) && !(net_caps_of(d, from) & CERT_ENV))
+    else if (!vi_id_equal(from, &d->me.id) && !net_may_stop_envs(d, from))
         snprintf(refusal, PROTECT_WHY,
-                 "use the command there, or on a host to which the authority has delegated `env`");
+                 "use the command there, or on a host with the capability `operate`");
     else if (protect_rehearse(d, &q->env, why) <= 0)
         snprintf(refusal, PROTECT_WHY, "%s", why);
     else

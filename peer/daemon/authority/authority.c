@@ -91,6 +91,9 @@ int authority_open(struct daemon *d, char *why, size_t cap)
         return VI_EIO;
     follow_clock(d);
     d->authority->enforce = true;
+    /* Release 0.6 let hosts without `operate` change environments, and new members refuse that. The
+     * wait lets later changes arrive first. */
+    d->authority->sign_again_at = daemon_now() + VI_MIN;
     authority_issue_recover(d);
     return 0;
 }
@@ -465,7 +468,7 @@ void authority_configure(struct daemon *d)
 {
     invites_rules(d->authority->invites, (vi_time)d->cfg.cert_lifetime * VI_SEC,
                   authority_refuses_join, d);
-    invites_on_rights(d->authority->invites, authority_give_rights);
+    invites_on_rights(d->authority->invites, authority_give_operate);
 }
 
 bool authority_psk(void *arg, const struct vi_id *token, uint8_t psk[32])

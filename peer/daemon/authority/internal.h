@@ -85,9 +85,7 @@ void authority_renew_turn(struct daemon *d, vi_time now);
  * begun and the caller answers. */
 int authority_renew_now(struct daemon *d, struct rpc_call *call, char *why, size_t cap);
 
-/* issue.c: a host has joined with a token of `invite --operate` or `--no-env`. */
-void authority_give_rights(void *daemon, const struct cert *admitted, unsigned rights);
-/* Can `invite --no-env` be followed by a withdrawal for so many hosts? */
-bool authority_can_bar(const struct daemon *d, unsigned hosts);
+/* issue.c: a host has joined with a token of `invite --operate`. */
+void authority_give_operate(void *daemon, const struct cert *admitted);
 
 #endif

@@ -34,7 +34,7 @@ struct invites {
     unsigned next_admitted;
     vi_time life;
     bool (*refused)(void *arg, const uint8_t ed[CERT_KEY], const char *host, char *why, size_t cap);
-    void (*give_rights)(void *arg, const struct cert *c, unsigned rights);
+    void (*give_rights)(void *arg, const struct cert *c);
     void *refused_arg;
 };
 
@@ -86,8 +86,7 @@ void invites_rules(struct invites *v, vi_time life,
     v->refused_arg = arg;
 }
 
-void invites_on_rights(struct invites *v,
-                       void (*admitted)(void *arg, const struct cert *c, unsigned rights))
+void invites_on_rights(struct invites *v, void (*admitted)(void *arg, const struct cert *c))
 {
     v->give_rights = admitted;
 }
@@ -252,9 +251,8 @@ static void admit(struct invites *v, vi_time wall, struct invite *i, const struc
     kept->cert = a->cert;
     snprintf(admitted, CERT_NAME_MAX + 1, "%s", r->host);
 
-    unsigned rights = (i->operates ? INVITE_OPERATE : 0U) | (i->no_env ? INVITE_NO_ENV : 0U);
-    if (rights && v->give_rights)
-        v->give_rights(v->refused_arg, &a->cert, rights);
+    if (i->operates && v->give_rights)
+        v->give_rights(v->refused_arg, &a->cert);
 }
 
 size_t invites_admit(struct invites *v, vi_time wall, const struct vi_id *token,

@@ -30,9 +30,8 @@ void invites_rules(struct invites *v, vi_time life,
                                    char *why, size_t cap),
                    void *arg);
 
-/* Is called, with the arg of invites_rules(), for a host whose invitation has unusual rights. */
-void invites_on_rights(struct invites *v,
-                       void (*admitted)(void *arg, const struct cert *c, unsigned rights));
+/* Is called, with the arg of invites_rules(), for a host whose invitation gives `operate`. */
+void invites_on_rights(struct invites *v, void (*admitted)(void *arg, const struct cert *c));
 
 /* Makes an invitation and writes it to the store. token is the text for `violin join`; address is
  * where the new host reaches this one. Returns 0, or VI_EAUTH (this host may not admit others),

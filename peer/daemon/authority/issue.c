@@ -265,36 +265,20 @@ int authority_delegate(struct daemon *d, const char *who, uint32_t caps, vi_time
     return err;
 }
 
-bool authority_can_bar(const struct daemon *d, unsigned hosts)
-{
-    const unsigned reserve = 32; /* for the operator's own delegations */
-
-    return identity_authority(d->cfg.state_dir) != AUTHORITY_ELSEWHERE &&
-           d->keyring->n_delegations + hosts + reserve <= DELEGATIONS_MAX;
-}
-
-/* A certificate without `env` doesn't bar what is RPC_ENVS_KEPT, so a withdrawal follows it. */
-void authority_give_rights(void *daemon, const struct cert *admitted, unsigned rights)
+void authority_give_operate(void *daemon, const struct cert *admitted)
 {
     struct daemon *d = daemon;
     vi_time wall = vi_clock_wall();
-    uint32_t had = keyring_caps(d->keyring, admitted->ed, wall), caps = had;
+    uint32_t had = keyring_caps(d->keyring, admitted->ed, wall);
     uint8_t secret[64];
 
-    if (rights & INVITE_OPERATE && !caps_operate(caps))
-        caps |= CERT_OPERATE;
-    if (rights & INVITE_NO_ENV && authority_can_bar(d, 1))
-        caps |= DELEGATION_NO_ENV;
-    if (caps == had)
+    if (caps_operate(had))
         return;
-
-    bool ends = caps & CERT_CAPS_KNOWN;
     if (!authority_authority(d, secret) ||
-        say_delegation(d, admitted->ed, ends ? caps | DELEGATION_RENEWS : caps, wall,
-                       wall + (ends ? DELEGATION_YEAR : DELEGATION_LIFE), secret))
+        say_delegation(d, admitted->ed, had | CERT_OPERATE | DELEGATION_RENEWS, wall,
+                       wall + DELEGATION_YEAR, secret))
         daemon_record(d, EVENT_OF_KEYS, admitted->host,
-                      "%s can't be given %s: use `violin delegate`", admitted->host,
-                      rights & INVITE_OPERATE ? "`operate`" : "its withdrawal");
+                      "%s can't be given `operate`: use `violin delegate`", admitted->host);
     sodium_memzero(secret, sizeof secret);
 }
 

@@ -210,11 +210,5 @@ void authority_do_invite(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "token", token);
     put_number(w, "expires_at", (double)expires / 1e6);
-    if (no_env && !authority_can_bar(d, (unsigned)uses)) {
-        put_array_of(w, "warnings", 1);
-        vi_write_str(w,
-                     "its hosts can still move environments between domains until `violin delegate "
-                     "HOST none`: the authority's key isn't here, or delegations run short");
-    }
     rpc_end(call);
 }

@@ -42,7 +42,7 @@ enum rpc_access {
     RPC_UNROUTED = 4, /* rpc_use() doesn't apply to it */
     RPC_GUESTS = 8,   /* a peer that has just started must know its guests first */
     RPC_ENVS = 256,   /* this host needs the right to change environments */
-    RPC_ENVS_KEPT = 512,  /* releases allowed it without that right, so only a withdrawal bars it */
+    RPC_OTHERS = 512, /* this host needs `operate`, since it moves other hosts' guests */
     RPC_UNRECORDED = 128, /* it only reads, or is a step of a call that is audited */
 
     RPC_READ = 0,

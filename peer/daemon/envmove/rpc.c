@@ -232,7 +232,8 @@ static bool is_own_recall(struct daemon *d, const struct vi_id *from, const stru
     return e && vi_id_equal(from, &d->me.id) && envmove_is_recall(move, e->def.home);
 }
 
-/* See RPC_ENVS_KEPT. */
+/* The policy of any host orders moves, to domains that an operator has allowed. Only a command
+ * needs `operate`. */
 static bool may_order(struct daemon *d, const struct vi_id *host)
 {
     uint8_t key[CERT_KEY];

@@ -49,7 +49,7 @@ void envs_annex_forget(struct daemon *d, unsigned kind, const struct env *e)
 bool envs_annex_outdated(struct daemon *d, unsigned kind, const struct env *e, bool all)
 {
     struct stored_annex s;
-    return keyring_may_change_envs(d->keyring, &d->me.cert) && envs_annex_read(d, kind, e, &s) &&
+    return net_may_change_envs(d) && envs_annex_read(d, kind, e, &s) &&
            envs_signature_outdated(d, &s.cert, all);
 }
 

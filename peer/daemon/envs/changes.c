@@ -17,11 +17,9 @@
 #define OTHERS_WAIT  (15 * VI_SEC)
 #define EXPIRE_EVERY VI_HOUR
 
-static bool may_change(const struct daemon *d, const struct env *e, enum env_part part)
+static bool may_change(const struct daemon *d, const struct env *e)
 {
-    return !e->removed && !strcmp(e->def.home, d->me.cert.domain) &&
-           keyring_may_change_envs(d->keyring, &d->me.cert) &&
-           (env_part_record(part) != ENV_RECORD_GRANT || envs_may_have_granted(d, &d->me.cert));
+    return !e->removed && !envs_is_foreign(d, e) && net_may_change_envs(d);
 }
 
 /* The record that has this part, or zeros. A rule may be on any page, so the newest one counts. */
@@ -58,7 +56,7 @@ static bool next_change(const struct daemon *d, const struct env *e, size_t *pos
 static enum env_remedy remedy_for(const struct daemon *d, const struct env *e,
                                   const struct env_change *c)
 {
-    if (!may_change(d, e, c->is.part) || !envs_part_lacks(e, &c->is))
+    if (!may_change(d, e) || !envs_part_lacks(e, &c->is))
         return ENV_REMEDY_NONE;
     return env_change_remedy(c, record_of(d, e, c->is.part).version, vi_clock_wall());
 }
@@ -140,7 +138,7 @@ static void publish(struct daemon *d, const struct env *e, const struct env_valu
 void envs_part_ordered(struct daemon *d, const struct env *e, struct env_value which)
 {
     /* A restored change keeps its time, or it would beat a later one that is on its way. */
-    if (d->envs->restoring || !may_change(d, e, which.part))
+    if (d->envs->restoring || !may_change(d, e))
         return;
 
     envs_part_read(e, &which);
@@ -248,7 +246,7 @@ static void restore_all(struct daemon *d, struct env *e, bool steps_in, bool las
 /* For hosts that have never seen the list of guests. */
 static void mend_grant(struct daemon *d, struct env *e, bool steps_in)
 {
-    if (!may_change(d, e, ENV_PART_GUESTS) || !envs_grant_needs_mending(d, e))
+    if (!may_change(d, e) || !envs_grant_needs_mending(d, e))
         return;
 
     if (steps_in)
@@ -369,12 +367,10 @@ void envs_changes_resign(struct daemon *d, bool all)
 
     for (struct store_rows r = store_rows(d->store, STORE_RECORD); store_next(&r);) {
         const struct env *e = read_row(&r, &c, &cert) ? envs_by_id(d, &c.head.env) : NULL;
-        if (!e || !may_change(d, e, c.is.part) || env_change_has_expired(&c, vi_clock_wall()))
+        if (!e || !may_change(d, e) || env_change_has_expired(&c, vi_clock_wall()))
             continue;
 
-        bool of_grant = env_part_record(c.is.part) == ENV_RECORD_GRANT;
-        if (envs_signature_outdated(d, &cert, all) ||
-            (of_grant && !envs_may_have_granted(d, &cert)))
+        if (envs_signature_outdated(d, &cert, all))
             supersede(d, e, &c);
     }
 }

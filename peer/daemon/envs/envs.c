@@ -377,6 +377,9 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
         return VI_EINVAL;
     def->cert_len = (unsigned)len;
     def->version += ENV_CHANGE_COUNTS;
+    if (!envs_is_foreign(d, e) && !envs_is_harmless(d, def, &d->me.cert) &&
+        net_check_operate(d, why, cap))
+        return VI_EAUTH;
     if (def->removed && !strcmp(def->home, d->me.cert.domain))
         def->version |= REMOVAL_COUNTS;
     else if (e)
@@ -398,13 +401,18 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
     return 0;
 }
 
-bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all)
+static bool signer_outdated(const struct daemon *d, const struct cert *c, bool all)
 {
     struct vi_id signer;
     cert_peer_id(&signer, c->ed);
     return keyring_revoked(d->keyring, &signer) || keyring_env_withdrawn(d->keyring, c->ed) ||
            (!vi_id_equal(&c->authority, &d->me.cert.authority) &&
             (all || vi_id_equal(&signer, &d->me.id)));
+}
+
+bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all)
+{
+    return signer_outdated(d, c, all) || !keyring_has_operated(d->keyring, c);
 }
 
 /* Otherwise a host that was away would refuse the removal, and keep the environment. */
@@ -418,7 +426,8 @@ static void resign_removals(struct daemon *d)
     for (size_t pos = 0; gossip_record_next(d->gossip, &pos, &r);)
         if (r.kind == ENV_RECORD_DEFINITION && !env_definition_decode(&def, r.bytes, r.len) &&
             def.removed && !cert_decode(&c, def.cert, def.cert_len) &&
-            keyring_env_withdrawn(d->keyring, c.ed))
+            (keyring_env_withdrawn(d->keyring, c.ed) ||
+             (net_ours(d, &c) && !keyring_has_operated(d->keyring, &c))))
             (void)publish(d, &def, why, sizeof why);
 }
 
@@ -427,7 +436,7 @@ void envs_resign(struct daemon *d, bool all)
     static struct env_definition def;
     char why[300] = "";
     struct cert c;
-    if (!keyring_may_change_envs(d->keyring, &d->me.cert))
+    if (!net_may_change_envs(d))
         return;
 
     resign_removals(d);
@@ -438,7 +447,8 @@ void envs_resign(struct daemon *d, bool all)
         envs_template_resign(d, e, all);
         envs_protection_resign(d, e, all);
         envs_migration_resign(d, e, all);
-        if (!envs_signature_outdated(d, &c, all))
+        if (envs_is_harmless(d, &e->def, &c) ? !signer_outdated(d, &c, all)
+                                             : !envs_signature_outdated(d, &c, all))
             continue;
         def = e->def;
         if (publish(d, &def, why, sizeof why))
@@ -575,6 +585,8 @@ static int set_allowed(struct daemon *d, const struct env *e, const char *domain
                        "the guests of %s stay in this domain: without a network card, another one "
                        "couldn't tell them from its own",
                        e->def.name);
+    if (net_check_change_right(d, why, cap))
+        return VI_EAUTH;
     def = e->def;
     for (at = 0; at < def.n_allowed && strcmp(def.allowed[at], domain); at++)
         ;

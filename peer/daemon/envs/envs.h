@@ -156,8 +156,8 @@ unsigned envs_places(const struct daemon *d);
 struct env *envs_at(const struct daemon *d, unsigned i);
 
 /* ---- what operators order: 0, or a vi_err with why ---- */
-/* May this host sign records about environments? */
-int envs_may_sign(const struct daemon *d, char *why, size_t cap);
+/* May this host remove it with its guests? e may be NULL. */
+int envs_may_remove(struct daemon *d, const struct env *e, char *why, size_t cap);
 /* For a host that goes on to make guests: no other host creates the same environment. */
 int envs_create(struct daemon *d, const char *name, unsigned shares, bool strict, char *why,
                 size_t cap);

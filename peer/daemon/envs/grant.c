@@ -61,13 +61,6 @@ int envs_check_limits(const struct env *e, unsigned number, const struct grant_s
     return 0;
 }
 
-/* A grant outlasts the end of its signer's delegation, but not its withdrawal. */
-bool envs_may_have_granted(const struct daemon *d, const struct cert *signer)
-{
-    const struct delegation *has = keyring_delegation(d->keyring, signer->ed);
-    return !net_ours(d, signer) || (has && caps_operate(has->d.caps));
-}
-
 /* ---- records of earlier releases ----
  *
  * Such a host drops the list of guests whenever it signs a grant, which would give the owner all
@@ -199,10 +192,7 @@ int envs_may_grant(const struct daemon *d, const struct env *e, char *why, size_
         return vi_fail(VI_EAUTH, why, cap,
                        "%s belongs to the domain %s: only that domain grants it", e->def.name,
                        e->def.home);
-    if (!caps_operate(net_caps_of(d, &d->me.id)))
-        return vi_fail(VI_EAUTH, why, cap,
-                       "this host may not change grants: use one with the capability `operate`");
-    return net_check_env_right(d, why, cap);
+    return net_check_change_right(d, why, cap);
 }
 
 static uint32_t last_lapse(const struct env_grant *before)
@@ -252,10 +242,6 @@ void envs_grant_sign_again(struct daemon *d, struct env *e)
 
 void envs_grant_resign(struct daemon *d, struct env *e, bool all)
 {
-    struct stored_annex s;
-    if (!envs_may_have_granted(d, &d->me.cert) || !envs_annex_read(d, ENV_RECORD_GRANT, e, &s))
-        return;
-
-    if (envs_signature_outdated(d, &s.cert, all) || !envs_may_have_granted(d, &s.cert))
+    if (envs_annex_outdated(d, ENV_RECORD_GRANT, e, all))
         envs_grant_sign_again(d, e);
 }

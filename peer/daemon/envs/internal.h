@@ -34,6 +34,10 @@ struct envs {
     struct unmanaged_guest unmanaged[HV_GUESTS_MAX];
 };
 
+/* judge.c: may a host without `operate` sign this definition? */
+bool envs_is_harmless(struct daemon *d, const struct env_definition *def,
+                      const struct cert *signer);
+
 /* bridges.c */
 /* Fills in which bridge this host has for it, and whether that is proved. */
 void envs_bridge_load(struct daemon *d, struct env *e);
@@ -95,7 +99,6 @@ void envs_protection_load(struct daemon *d, struct env *e);
 void envs_protection_resign(struct daemon *d, struct env *e, bool all);
 
 /* grant.c */
-bool envs_may_have_granted(const struct daemon *d, const struct cert *signer);
 void envs_grant_came(struct daemon *d, const struct gossip_record *r);
 void envs_grant_load(struct daemon *d, struct env *e);
 void envs_grant_forget(struct daemon *d, const struct env *e);

@@ -4,6 +4,42 @@
 
 #include <string.h>
 
+/* Only its home knows the delegations of another domain's host, and judges them. */
+static bool has_operated(const struct daemon *d, const struct cert *signer)
+{
+    return !net_ours(d, signer) || keyring_has_operated(d->keyring, signer);
+}
+
+/* An existing bridge has other hosts' guests from the start. */
+static bool only_creates(const struct env_definition *def)
+{
+    return def->version < 2 * ENV_CHANGE_COUNTS && !def->bridge[0] && !def->n_allowed &&
+           !def->bandwidth;
+}
+
+/* A host may create an environment, and remove it while nobody else has changed it. */
+bool envs_is_harmless(struct daemon *d, const struct env_definition *def, const struct cert *signer)
+{
+    const struct env *e = envs_by_id(d, &def->id);
+    struct cert creator;
+
+    if (!def->removed)
+        return only_creates(def);
+    return !e || (only_creates(&e->def) && !cert_decode(&creator, e->def.cert, e->def.cert_len) &&
+                  !memcmp(creator.ed, signer->ed, CERT_KEY));
+}
+
+/* A removal takes a lock with it, so a host with guests waits until they are gone. */
+static bool may_sign_definition(struct daemon *d, const struct env_definition *def,
+                                const struct cert *signer)
+{
+    const struct env *e = envs_by_id(d, &def->id);
+    bool abandons_guests = def->removed && e && (e->local_guests || e->kept);
+
+    return keyring_may_change_envs(d->keyring, signer) &&
+           (has_operated(d, signer) || (envs_is_harmless(d, def, signer) && !abandons_guests));
+}
+
 bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct gossip_record *in)
 {
     struct env_definition e;
@@ -13,7 +49,7 @@ bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct
                                              : d->envs->hooks->foreign.may_define(d, &e, &c)))
         return false;
     return vi_id_equal(&e.id, &in->key) && identity_is_key_of(c.ed, &in->origin) &&
-           e.version == in->version && keyring_may_change_envs(d->keyring, &c) &&
+           e.version == in->version && may_sign_definition(d, &e, &c) &&
            !strcmp(e.home, c.domain) && env_record_verify(in->bytes, in->len, c.ed) == 0 &&
            d->envs->hooks->foreign.has_room_for(d, g, &e);
 }
@@ -36,8 +72,10 @@ static bool signed_like_definition(struct daemon *d, const struct vi_id *env, co
                                                : d->envs->hooks->foreign.may_define(d, &def, &c)))
         return false;
 
+    /* A template only says what new guests are made from. */
     return identity_is_key_of(c.ed, &in->origin) && keyring_may_change_envs(d->keyring, &c) &&
-           !strcmp(def.home, c.domain) && env_record_verify(in->bytes, in->len, c.ed) == 0;
+           (env_is_template(in->kind) || has_operated(d, &c)) && !strcmp(def.home, c.domain) &&
+           env_record_verify(in->bytes, in->len, c.ed) == 0;
 }
 
 bool envs_good_rules(struct daemon *d, const struct gossip_record *in)
@@ -56,14 +94,11 @@ bool envs_good_grant(struct daemon *d, const struct gossip_record *in)
 {
     struct env_grant_record g;
     struct vi_id its;
-    struct cert c;
-    if (decode_signed(env_grant_record, &g, in->bytes, in->len) ||
-        cert_decode(&c, g.head.cert, g.head.cert_len))
+    if (decode_signed(env_grant_record, &g, in->bytes, in->len))
         return false;
 
     env_grant_key(&its, &g.head.env);
     return vi_id_equal(&its, &in->key) && g.head.version == in->version &&
-           envs_may_have_granted(d, &c) &&
            signed_like_definition(d, &g.head.env, g.head.cert, g.head.cert_len, in);
 }
 
@@ -102,7 +137,7 @@ static bool good_protection(struct daemon *d, const struct gossip_record *in)
     env_protection_key(&its, &p.env);
     return vi_id_equal(&its, &in->key) && identity_is_key_of(c.ed, &in->origin) &&
            p.version == in->version && keyring_may_change_envs(d->keyring, &c) && net_ours(d, &c) &&
-           env_record_verify(in->bytes, in->len, c.ed) == 0;
+           has_operated(d, &c) && env_record_verify(in->bytes, in->len, c.ed) == 0;
 }
 
 static bool good_template(struct daemon *d, const struct gossip_record *in)
@@ -127,8 +162,6 @@ static bool good_change(struct daemon *d, const struct gossip_record *in)
         cert_decode(&signer, c.head.cert, c.head.cert_len) || !net_ours(d, &signer))
         return false;
     if (env_change_has_expired(&c, vi_clock_wall()))
-        return false;
-    if (env_part_record(c.is.part) == ENV_RECORD_GRANT && !envs_may_have_granted(d, &signer))
         return false;
 
     env_change_key(&its, &c.head.env, &c.is);
@@ -169,4 +202,13 @@ bool envs_accept(struct daemon *d, const struct gossip_record *in)
     case ENV_RECORD_ALSO_TAKES_PART: return good_list(d, in);
     default: return env_is_template(in->kind) && good_template(d, in);
     }
+}
+
+int envs_may_remove(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    if (!e || envs_is_foreign(d, e))
+        return 0;
+
+    const struct env_definition removal = {.id = e->def.id, .removed = true};
+    return envs_is_harmless(d, &removal, &d->me.cert) ? 0 : net_check_operate(d, why, cap);
 }

@@ -27,7 +27,7 @@ void envs_migration_came(struct daemon *d, const struct gossip_record *r)
 
         m.is.lock = e->migration.lock;
         e->migration = m.is;
-        if (is_own && keyring_may_change_envs(d->keyring, &d->me.cert))
+        if (is_own && net_may_change_envs(d))
             (void)publish(d, e, &m.is);
         return;
     }
@@ -67,7 +67,7 @@ int envs_set_migration(struct daemon *d, struct env *e, const struct env_migrati
             VI_EAUTH, why, cap,
             "%s belongs to the domain %s: only that domain says how it migrates and lends",
             e->def.name, e->def.home);
-    err = net_check_env_right(d, why, cap);
+    err = net_check_change_right(d, why, cap);
     if (err)
         return err;
 

@@ -85,7 +85,7 @@ int envs_may_protect(const struct daemon *d, const struct env *e, char *why, siz
         return vi_fail(VI_EAUTH, why, cap,
                        "%s belongs to the domain %s: only that domain protects it", e->def.name,
                        e->def.home);
-    return net_check_env_right(d, why, cap);
+    return net_check_change_right(d, why, cap);
 }
 
 /* Whoever has ended the former protection may not have known its choice, which must not return. */

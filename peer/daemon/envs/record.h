@@ -2,7 +2,8 @@
  * encodes and decodes them (no I/O).
  *
  * ENV_RECORD_DEFINITION has an environment's name, shares and limits. Its key is the environment's
- * id. A host of the home domain whose certificate has the capability `env` signs it.
+ * id. A host of the home domain whose certificate has the capability `env` signs it. All but a
+ * creation also needs `operate`, and so do the other records, except for the template: judge.c.
  *
  * ENV_RECORD_RULES has an environment's priority, and rules on where its guests may run. Each page
  * of rules that is in use is a record. They are signed like a definition.
@@ -14,8 +15,7 @@
  * ENV_RECORD_MIGRATION says how its guests migrate, and how much memory they lend. It is signed
  * like a definition, and goes to the domains that the environment is allowed in.
  *
- * ENV_RECORD_GRANT names its owner, with the owner's limits. It travels like ENV_RECORD_MIGRATION,
- * but its signer also needs the capability `operate`, since an owner gets consoles.
+ * ENV_RECORD_GRANT names its owner, with the owner's limits. It travels like ENV_RECORD_MIGRATION.
  *
  * ENV_RECORD_TEMPLATE and the next kinds have the parts of what its new guests are made from. They
  * are signed like a definition, and stay in the home domain.

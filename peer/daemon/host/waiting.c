@@ -70,8 +70,8 @@ static bool takes(struct daemon *d, struct rpc_call *call, const struct rpc_entr
     struct waiting_call *w;
     char why[200];
 
-    bool barred = e->access & RPC_ENVS_KEPT && keyring_env_withdrawn(d->keyring, d->me.cert.ed);
-    if ((e->access & RPC_ENVS || barred) && net_check_env_right(d, why, sizeof why)) {
+    if ((e->access & RPC_ENVS && net_check_env_right(d, why, sizeof why)) ||
+        (e->access & RPC_OTHERS && net_check_operate(d, why, sizeof why))) {
         rpc_error(call, VI_EAUTH, "%s", why);
         return true;
     }

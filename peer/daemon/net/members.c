@@ -266,25 +266,64 @@ uint32_t net_caps_of(const struct daemon *d, const struct vi_id *peer)
     return keyring_caps(d->keyring, m.key, vi_clock_wall());
 }
 
-bool net_may_run_envs(const struct daemon *d, const struct vi_id *peer)
+static bool cert_of(const struct daemon *d, const struct vi_id *member, struct cert *c)
 {
     struct gossip_member m;
+    return gossip_member_find(d->gossip, member, &m) && m.cert &&
+           !cert_decode(c, m.cert, m.cert_len);
+}
+
+bool net_may_run_envs(const struct daemon *d, const struct vi_id *peer)
+{
     struct cert c;
-    return gossip_member_find(d->gossip, peer, &m) && m.cert &&
-           !cert_decode(&c, m.cert, m.cert_len) && keyring_may_change_envs(d->keyring, &c);
+    return cert_of(d, peer, &c) && keyring_may_change_envs(d->keyring, &c);
+}
+
+bool net_may_stop_envs(const struct daemon *d, const struct vi_id *peer)
+{
+    struct cert c;
+    return cert_of(d, peer, &c) && keyring_may_change_envs(d->keyring, &c) &&
+           keyring_operates(d->keyring, &c, vi_clock_wall());
+}
+
+/* So that tests see the other hosts refuse. */
+static bool ignores_rights(void)
+{
+#ifdef VIOLIN_FAULTS
+    return getenv("VIOLIN_IGNORES_RIGHTS") != NULL;
+#else
+    return false;
+#endif
 }
 
 int net_check_env_right(const struct daemon *d, char *why, size_t cap)
 {
-#ifdef VIOLIN_FAULTS
-    if (getenv("VIOLIN_IGNORES_RIGHTS")) /* so that tests see the other hosts refuse */
-        return 0;
-#endif
-    if (keyring_may_change_envs(d->keyring, &d->me.cert))
+    if (ignores_rights() || keyring_may_change_envs(d->keyring, &d->me.cert))
         return 0;
     return vi_fail(VI_EAUTH, why, cap,
                    "this host may not change environments: use another, or give it the "
                    "capability `env` with `violin delegate`");
+}
+
+int net_check_operate(const struct daemon *d, char *why, size_t cap)
+{
+    if (ignores_rights() || keyring_operates(d->keyring, &d->me.cert, vi_clock_wall()))
+        return 0;
+    return vi_fail(VI_EAUTH, why, cap,
+                   "this affects other hosts' guests, so it needs the capability `operate`: use "
+                   "another host, or see `violin delegate`");
+}
+
+int net_check_change_right(const struct daemon *d, char *why, size_t cap)
+{
+    int err = net_check_env_right(d, why, cap);
+    return err ? err : net_check_operate(d, why, cap);
+}
+
+bool net_may_change_envs(const struct daemon *d)
+{
+    return keyring_may_change_envs(d->keyring, &d->me.cert) &&
+           keyring_operates(d->keyring, &d->me.cert, vi_clock_wall());
 }
 
 bool net_ours(const struct daemon *d, const struct cert *c)

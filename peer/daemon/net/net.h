@@ -109,10 +109,16 @@ int net_member_by_name(struct daemon *d, struct rpc_call *call, const char *name
 bool net_key_of(void *arg, const struct vi_id *peer, uint8_t pk[32]);
 /* What the member may do now in the authority's place: a mask of enum cert_cap. */
 uint32_t net_caps_of(const struct daemon *d, const struct vi_id *peer);
-/* May the member change environments, and make, start, stop and remove their guests? */
+/* May the member create environments, and make and start their guests? That is the right `env`. */
 bool net_may_run_envs(const struct daemon *d, const struct vi_id *peer);
-/* The same for this host: 0, or VI_EAUTH with why. */
+/* May it also stop and remove them on other hosts? That needs `operate`, too. */
+bool net_may_stop_envs(const struct daemon *d, const struct vi_id *peer);
+/* Has this host `env`, `operate`, or both? 0, or VI_EAUTH with why. A change of an environment
+ * needs both, since its records can stop, copy and unlock the guests of every host. */
 int net_check_env_right(const struct daemon *d, char *why, size_t cap);
+int net_check_operate(const struct daemon *d, char *why, size_t cap);
+int net_check_change_right(const struct daemon *d, char *why, size_t cap);
+bool net_may_change_envs(const struct daemon *d);
 /* Is the certificate of this host's own domain? */
 bool net_ours(const struct daemon *d, const struct cert *c);
 /* Is there a session with this peer, and is it of another domain? Then c is its certificate. */

@@ -314,7 +314,7 @@ static struct env *ours(struct daemon *d, const char *name, char *why, size_t ca
                        "%s belongs to the domain %s: only that domain makes rules for it",
                        e->def.name, e->def.home);
     } else {
-        *err = net_check_env_right(d, why, cap);
+        *err = net_check_change_right(d, why, cap);
     }
     return *err ? NULL : e;
 }
@@ -406,7 +406,7 @@ int places_rules_replace_guest(struct daemon *d, struct env *e,
 {
     uint8_t tag[POLICY_RULE_TAG];
     struct env_rules page;
-    int err = net_check_env_right(d, why, cap);
+    int err = net_check_change_right(d, why, cap);
 
     policy_rule_tag(guest, tag);
     for (unsigned i = 0; !err && i < e->n_rules; i++) {
@@ -478,8 +478,8 @@ void places_rules_resign(struct daemon *d, bool all)
     char why[200] = "";
     for (unsigned i = 0; i < envs_places(d) * ENV_PAGES; i++) {
         struct env *e = envs_at(d, i / ENV_PAGES);
-        if (!keyring_may_change_envs(d->keyring, &d->me.cert) || !e->used ||
-            strcmp(e->def.home, d->me.cert.domain) || !needs_signing(d, e, i % ENV_PAGES, all))
+        if (!net_may_change_envs(d) || !e->used || strcmp(e->def.home, d->me.cert.domain) ||
+            !needs_signing(d, e, i % ENV_PAGES, all))
             continue;
         page_of(e, i % ENV_PAGES, &page);
         if (publish(d, e, &page, why, sizeof why))

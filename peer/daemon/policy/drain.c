@@ -376,8 +376,7 @@ int policy_drain_asked(struct daemon *d, const struct vi_id *from, const uint8_t
     struct drainword_order o;
     if (decode_as(drainword_order, &o, body, len))
         return VI_EPROTO;
-    if ((o.what == DRAIN_BEGIN || o.what == DRAIN_END) &&
-        !(net_caps_of(d, from) & (CERT_ADMIT | CERT_REVOKE | CERT_OPERATE)))
+    if ((o.what == DRAIN_BEGIN || o.what == DRAIN_END) && !caps_operate(net_caps_of(d, from)))
         return VI_EAUTH;
     obey(d, &o, net_member_name(d, from));
     (o.what == DRAIN_LEFT ? policy_drain_left : fill)(d, &w);
@@ -422,8 +421,7 @@ static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
         answer(q->call, q->host, &q->said, NULL);
     else if (err == VI_EAUTH)
         rpc_error(q->call, err,
-                  "%s does not take this order from %s, which may neither admit nor revoke nor "
-                  "operate hosts: "
+                  "%s does not take this order from %s, which lacks the capability `operate`: "
                   "use the command on %s itself, or let %s do so with `violin delegate`",
                   q->host, q->d->me.name, q->host, q->d->me.name);
     else if (err == VI_EUNSUPPORTED)

@@ -63,11 +63,16 @@ bool provision_ask(struct provision *m, const struct vi_id *peer, uint64_t token
     return n > 0;
 }
 
-bool provision_question_only_reads(const uint8_t *data, size_t len)
+enum provision_right provision_question_needs(const uint8_t *data, size_t len)
 {
     struct provision_question q;
-    return !provision_question_decode(&q, data, len) &&
-           (q.ask == PROVISION_ASK_WHAT || q.ask == PROVISION_ASK_LIST);
+
+    if (provision_question_decode(&q, data, len))
+        return PROVISION_NEEDS_ENV;
+    if (q.ask == PROVISION_ASK_WHAT || q.ask == PROVISION_ASK_LIST)
+        return PROVISION_ANYBODY;
+    return q.ask == PROVISION_ASK_SET && q.want != WANT_RUN ? PROVISION_NEEDS_OPERATE
+                                                            : PROVISION_NEEDS_ENV;
 }
 
 const char *provision_would_change(struct provision *m, const uint8_t *data, size_t len,

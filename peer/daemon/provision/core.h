@@ -114,8 +114,9 @@ struct provision_spec {
 int provision_spec_encode(const struct provision_spec *s, uint8_t *out, size_t cap);
 int provision_spec_decode(struct provision_spec *s, const uint8_t *data, size_t len);
 
-/* Does an encoded question change nothing, so that any member may ask it? */
-bool provision_question_only_reads(const uint8_t *data, size_t len);
+/* The right that a member needs for an encoded question. */
+enum provision_right { PROVISION_ANYBODY, PROVISION_NEEDS_ENV, PROVISION_NEEDS_OPERATE };
+enum provision_right provision_question_needs(const uint8_t *data, size_t len);
 
 /* The images that its guests are made from. Returns how many. */
 #define PROVISION_IMAGES (2 + GUEST_DISKS)
@@ -181,6 +182,15 @@ struct provision_search {
     const struct provision_spec *spec;
     unsigned nodes;     /* its guests but for the head */
     const char *domain; /* "": this one */
+};
+
+enum provision_kind {
+    PROVISION_MAKE = 1,
+    PROVISION_START,
+    PROVISION_STOP,
+    PROVISION_REMOVE,
+    PROVISION_LOOK,
+    PROVISION_RESERVE
 };
 
 enum provision_record { PROVISION_RECORD_GUEST = 1, PROVISION_RECORD_JOB = 2 };
@@ -254,6 +264,9 @@ struct provision_hooks {
     /* Is it a recovered guest that jobs must leave alone until somebody chooses? With NULL for the
      * guest: has the environment any here? The hook may be NULL. */
     bool (*withholds)(void *arg, const struct vi_id *env, const struct vi_id *guest);
+    /* May this host give such an order for guests of other hosts? 0, or an error with why. May be
+     * NULL. */
+    int (*may_order_others)(void *arg, enum provision_kind kind, char *why, size_t cap);
     /* As host_stop_is_unconfirmed(). May be NULL. */
     bool (*stop_is_unconfirmed)(void *arg, const struct vi_id *guest);
 };
@@ -275,15 +288,6 @@ enum provision_effect_kind {
     PROVISION_FX_HV,
     PROVISION_FX_SURVEY, /* find env's guests; answer with provision_surveyed() and the token */
     PROVISION_FX_OVER    /* a job has ended: id, err, text */
-};
-
-enum provision_kind {
-    PROVISION_MAKE = 1,
-    PROVISION_START,
-    PROVISION_STOP,
-    PROVISION_REMOVE,
-    PROVISION_LOOK,
-    PROVISION_RESERVE
 };
 
 struct provision_effect {

@@ -246,9 +246,25 @@ static bool awaits_arrival(vi_time now, const struct provision_job *j)
            now - j->began <= (needs_all_listed(j) ? PROVISION_SEEK_MOST : PROVISION_LOOK_MOST);
 }
 
+/* The other hosts would refuse it, too, but only after this one's guests have obeyed. */
+static bool lacks_right(const struct provision *m, const struct provision_job *j,
+                        char why[PROVISION_WHY])
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+
+    for (unsigned i = 0; h->may_order_others && j->kind != PROVISION_LOOK && i < j->n; i++)
+        if (!vi_id_equal(&j->item[i].host, &m->cfg.self))
+            return h->may_order_others(h->arg, j->kind, why, PROVISION_WHY) != 0;
+    return false;
+}
+
 static void all_listed(struct provision *m, vi_time now, struct provision_job *j)
 {
-    if (awaits_arrival(now, j))
+    char why[PROVISION_WHY];
+
+    if (lacks_right(m, j, why))
+        provision_job_over(m, j, VI_EAUTH, why);
+    else if (awaits_arrival(now, j))
         look_again(now, j);
     else if (any_is_between_hosts(j) && needs_all_listed(j))
         provision_job_over(m, j, VI_ESTATE,

@@ -150,6 +150,11 @@ static int admit_removal(void *arg, const struct vi_id *env, char *why, size_t c
     return host_job_admit_env_removal(arg, env, why, cap);
 }
 
+static int may_order_others(void *arg, enum provision_kind kind, char *why, size_t cap)
+{
+    return (kind == PROVISION_START ? net_check_env_right : net_check_change_right)(arg, why, cap);
+}
+
 static bool withholds(void *arg, const struct vi_id *env, const struct vi_id *guest)
 {
     return guest ? apart_withholds(arg, guest) : apart_withholds_any(arg, env);
@@ -238,6 +243,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .admit_want = admit_want,
                                        .admit_removal = admit_removal,
                                        .withholds = withholds,
+                                       .may_order_others = may_order_others,
                                        .stop_is_unconfirmed = host_stop_is_unconfirmed,
                                        .fault = daemon_fault};
     d->provision = calloc(1, sizeof *d->provision);
@@ -673,7 +679,10 @@ int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint
 {
     if (provision_takes_invitation(d, body, len))
         return 0;
-    if (!net_may_run_envs(d, from) && !provision_question_only_reads(body, len))
+
+    enum provision_right needs = provision_question_needs(body, len);
+    if ((needs == PROVISION_NEEDS_ENV && !net_may_run_envs(d, from)) ||
+        (needs == PROVISION_NEEDS_OPERATE && !net_may_stop_envs(d, from)))
         return VI_EREFUSED;
 
     const char *guest, *change = provision_would_change(d->provision->core, body, len, &guest);

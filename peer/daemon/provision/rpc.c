@@ -276,6 +276,10 @@ static bool read_params(struct making *m)
     m->priority = (unsigned)priority;
     if (check_spec(m, why, sizeof why))
         return rpc_refuse(call, VI_EINVAL, "%s", why);
+
+    bool changes_env = spread || m->allowed.n || (!add && priority != ENV_PRIORITY);
+    if (changes_env && !m->look && net_check_operate(m->d, why, sizeof why))
+        return rpc_refuse(call, VI_EAUTH, "%s", why);
     return provision_read_host(m->d, call, m->head, &m->head_host) &&
            provision_cloud_read(call, &m->spec, &m->seed);
 }

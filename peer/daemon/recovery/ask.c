@@ -21,7 +21,7 @@ static struct claim *claim_of(const struct rival_survey *s)
 /* Such a host could stop the guest with a command, too. */
 static bool speaks_for_home(struct daemon *d, const struct claim *c, const struct vi_id *host)
 {
-    return c->at_home ? net_is_member(d, host) && net_may_run_envs(d, host)
+    return c->at_home ? net_is_member(d, host) && net_may_stop_envs(d, host)
                       : visit_from_home(d, host, envs_by_id(d, &c->is.env));
 }
 

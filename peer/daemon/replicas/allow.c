@@ -66,11 +66,8 @@ static int set(struct daemon *d, const struct permission *p, char *why, size_t c
         return vi_fail(VI_EAUTH, why, cap,
                        "%s belongs to the domain %s: only that domain allows replicas of it",
                        e->def.name, e->def.home);
-    if (p->allow && !remote_member_operates(d, &d->me.id))
-        return vi_fail(VI_EAUTH, why, cap,
-                       "%s needs the right `operate` to pass on the guests' disks: see `violin "
-                       "delegate`",
-                       d->me.name);
+    if (net_check_change_right(d, why, cap))
+        return VI_EAUTH;
 
     bool is_other = strcmp(p->who, e->def.home) != 0;
     if (is_other && (federation_find(d, p->who) || env_allows(&e->def, p->who)))
