@@ -98,12 +98,21 @@ static bool has_token(const char *authorization, const char *token)
     return password && same(password + 1, len - (size_t)(password + 1 - plain), token);
 }
 
-bool access_allowed(const struct access *a, const struct sockaddr *from, const char *authorization)
+static bool is_proxy(const struct access *a, const struct sockaddr *from)
 {
     uint8_t address[16];
-    if (a->n_proxies && address_of(from, address))
-        for (unsigned i = 0; i < a->n_proxies; i++)
-            if (!memcmp(address, a->proxy[i], 16))
-                return true;
-    return a->token ? has_token(authorization, a->token) : a->loopback;
+
+    for (unsigned i = 0; i < a->n_proxies && address_of(from, address); i++)
+        if (!memcmp(address, a->proxy[i], 16))
+            return true;
+    return false;
+}
+
+bool access_allowed(const struct access *a, const struct sockaddr *from, enum access_sender who,
+                    const char *authorization)
+{
+    /* A proxy on this host shares its address with every account here. */
+    if (is_proxy(a, from) && who != SENDER_STRANGER)
+        return true;
+    return a->token ? has_token(authorization, a->token) : who == SENDER_READER;
 }

@@ -1,5 +1,5 @@
-/* Who may read the page: by the name that the browser asked for, the sender's address and the
- * access token. Pure. */
+/* Who may read the page: by the name that the browser asked for, the sender's address and
+ * account, and the access token. Pure. */
 #ifndef PEER_WEB_ACCESS_H
 #define PEER_WEB_ACCESS_H
 
@@ -18,7 +18,12 @@ struct access {
     /* Addresses of proxies that have authenticated their users, as IPv6 addresses. */
     uint8_t proxy[ACCESS_NAMES][16];
     unsigned n_proxies;
-    bool loopback; /* only this host can connect, and needs no token unless there is one */
+};
+
+enum access_sender {
+    SENDER_AWAY,     /* it is on another machine */
+    SENDER_STRANGER, /* an account of this host that the control socket refuses */
+    SENDER_READER    /* one that may read there */
 };
 
 /* An IPv4 or IPv6 address as an IPv6 address (::ffff:a.b.c.d for IPv4). False: it is none. */
@@ -29,6 +34,7 @@ bool access_address(const char *text, uint8_t out[16]);
  * requests have that name, and never an address. host may be NULL. */
 bool access_host(const struct access *a, const char *host);
 /* May a request from this address with this header `Authorization` (or NULL) be answered? */
-bool access_allowed(const struct access *a, const struct sockaddr *from, const char *authorization);
+bool access_allowed(const struct access *a, const struct sockaddr *from, enum access_sender who,
+                    const char *authorization);
 
 #endif

@@ -20,8 +20,9 @@ const struct cli_command cli_web_commands[] = {
      .args = "",
      .what = "Serve a status page of the domain, and metrics for Prometheus.",
      .text = "violin-web.service runs it. It has no privileges and can change nothing. The page "
-             "is at http://localhost:7412/, and the metrics are at /metrics. Only this host can "
-             "connect, unless the settings that begin with `web-` say otherwise.",
+             "is at http://localhost:7412/, and the metrics are at /metrics. Only root and the "
+             "group `violin` on this host can "
+             "read them, unless the settings that begin with `web-` say otherwise.",
      .options = options,
      .here = do_web},
     {.name = NULL}};

@@ -6,7 +6,10 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "overlay/overlay.h"
+#include "peer/base/accounts/accounts.h"
 #include "peer/base/array.h"
 #include "peer/web/files.h"
 
@@ -102,6 +105,34 @@ static enum MHD_Result find(const struct server *s, struct MHD_Connection *c, co
                   NULL);
 }
 
+/* This process has the group that may read at the control socket. */
+static enum access_sender sender_of(struct MHD_Connection *c, const struct sockaddr *from)
+{
+    const union MHD_ConnectionInfo *its =
+        MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD);
+    struct mesh_addr at;
+    uid_t uid;
+
+    if (its && account_of_connection(its->connect_fd, &uid))
+        return !uid || uid == geteuid() || account_in_group(uid, getegid()) ? SENDER_READER
+                                                                            : SENDER_STRANGER;
+
+    netaddr_from_sockaddr(&at, (const struct sockaddr_storage *)from);
+    return netaddr_is_loopback(&at) ? SENDER_STRANGER : SENDER_AWAY;
+}
+
+static enum MHD_Result refuse_sender(const struct server *s, struct MHD_Connection *c)
+{
+    if (!s->access.token)
+        return refuse(c, MHD_HTTP_FORBIDDEN,
+                      "Only root and the members of Violin's group on its host may read this page. "
+                      "Others need a token: see `web-token-file` in violin.conf.\n",
+                      NULL, NULL);
+    return refuse(c, MHD_HTTP_UNAUTHORIZED,
+                  "The access token is needed, as the password of any user or as bearer token.\n",
+                  "WWW-Authenticate", "Basic realm=\"Violin\", charset=\"UTF-8\"");
+}
+
 static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const char *url,
                                   const char *method, const char *version, const char *upload,
                                   size_t *upload_size, void **state)
@@ -122,12 +153,9 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const cha
                       "This server doesn't answer for that host name. If the name is right, add it "
                       "to `web-names` in violin.conf.\n",
                       NULL, NULL);
-    if (!access_allowed(&s->access, from ? from->client_addr : NULL,
-                        MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Authorization")))
-        return refuse(c, MHD_HTTP_UNAUTHORIZED,
-                      "The access token is needed, as the password of any user or as bearer "
-                      "token.\n",
-                      "WWW-Authenticate", "Basic realm=\"Violin\", charset=\"UTF-8\"");
+    if (!from || !access_allowed(&s->access, from->client_addr, sender_of(c, from->client_addr),
+                                 MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Authorization")))
+        return refuse_sender(s, c);
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
         return refuse(c, MHD_HTTP_METHOD_NOT_ALLOWED, "This page can only be read.\n", "Allow",
                       "GET, HEAD");

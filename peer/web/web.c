@@ -177,7 +177,6 @@ static int read_address(const char *text, struct web *w)
         return wrong("`%s` is not an address to listen at: set `web-listen` to one like "
                      "`127.0.0.1:7412` or `[::1]:7412`",
                      text);
-    w->server.access.loopback = netaddr_is_loopback(&w->at);
     return 0;
 }
 
@@ -188,7 +187,7 @@ static int read_settings(const struct config *c, const char *text, struct web *w
     int err = read_access(c, w);
     if (!err)
         err = read_certificate(c, s);
-    if (!err && !s->access.loopback && !s->access.token && !s->access.n_proxies)
+    if (!err && !netaddr_is_loopback(&w->at) && !s->access.token && !s->access.n_proxies)
         return wrong("others can reach %s: set `web-token-file`, or `web-proxies` if a proxy "
                      "authenticates the users",
                      text);

@@ -18,7 +18,7 @@ static void headers(const char *text)
         .name = {"status.example"}, .n_names = 1, .token = "0123456789abcdef"};
     static const struct sockaddr_in from = {.sin_family = AF_INET};
     (void)access_host(&a, text);
-    if (access_allowed(&a, (const struct sockaddr *)&from, text) && !strchr(text, ' '))
+    if (access_allowed(&a, (const struct sockaddr *)&from, SENDER_AWAY, text) && !strchr(text, ' '))
         abort();
 }
 

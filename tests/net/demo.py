@@ -26,8 +26,9 @@ PAGE_PORT = 7412
 COLOUR = sys.stdout.isatty() and not os.environ.get("NO_COLOR")
 BOLD, FAINT, RED, GREEN, BLUE, CYAN = 1, 2, 31, 32, 34, 36
 SHOWN = {"balloon": GREEN, "moving": BLUE, "moved": BLUE, "failed": RED}
+READER = os.environ.get("SUDO_USER", "root")  # The page answers only root and the user that it runs as.
 SETTINGS = {"mode": "auto", "evaluation-period": 1, "shrink-window": 10, "settle-time": 0, "log-level": "info",
-            "web-user": "daemon"}
+            "web-user": "daemon" if READER == "root" else READER}
 PATIENCE = 120  # seconds
 
 # Sizes are in MiB. A guest's name begins with that of its environment.

@@ -209,6 +209,11 @@ def a_screen_on_loopback():
     last = viewer(h3, port)
     s.shows("a viewer sees pc on host2")
 
+    read = f"import socket; print(socket.create_connection(('127.0.0.1', {port})).recv(3))"
+    for user, gets in ("root", "b'RFB'"), ("games", "b''"):
+        assert run("ip", "netns", "exec", h3.ns, "setpriv", f"--reuid={user}", "/usr/bin/python3", "-c", read).stdout.strip() == gets
+    s.shows("a viewer is refused")
+
     assert "choose another with `--port`" in fails(h3, "guest", "screen", "pc", "--port", str(port))
     s.end()
     last.process.wait(60)

@@ -48,8 +48,8 @@ lab.form()
 
 @test
 def all_events_in_order():
-    """from the peer's start on, many at once too, as JSON, as the peer's user, with the output in the log"""
-    wait_for("the start is told", lambda: "started host1 nobody" in lines("who"), 30)
+    """from the peer's start on, many at once too, as JSON, with the output in the log"""
+    wait_for("the start is told", lambda: [line for line in lines("who") if line.startswith("started host1 ")], 30)
     toggle(60)
     last = h.json("events")[-1]["seq"]
     wait_for("all are told", lambda: len(lines("events")) >= last, 60)
@@ -101,6 +101,18 @@ def peer_restarts():
     assert seqs == list(range(1, len(seqs) + 1)), seqs
     os.kill(h.pid_of("hooks"), 9)
     wait_for("there is another one", lambda: h.pid_of("hooks"), 20)
+
+
+@test
+def no_keys_and_no_changes():
+    """but a hook may look"""
+    run("install", h.program, program := f"{lab.dir}/violin")
+    tries = f"cat {h.dir}/state/authority", f"{program} -s {h.socket} mode auto", f"{program} -s {h.socket} members"
+    path = hook("20-try", "echo " + " ".join(f"$({words} >/dev/null 2>&1; echo $?)" for words in tries) + f" >> {out}/tried")
+    assert os.path.exists(f"{h.dir}/state/authority")
+    toggle(2)
+    assert wait_for("it has tried", lambda: lines("tried"))[0] == "1 1 0"
+    os.unlink(path)
 
 
 @test

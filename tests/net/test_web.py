@@ -155,6 +155,20 @@ def token_and_proxies():
             assert web.get("/metrics", Authorization=good)[0] == 200, good
     with Web(h1, web_token_file=f'"{path}"', web_proxies='{"127.0.0.1"}') as web:
         assert web.get("/metrics")[0] == 200
+        assert status_for("games", web) == 401
+
+
+def status_for(user, web):
+    get = f"import http.client as h; c = h.HTTPConnection('127.0.0.1', {web.port}); c.request('GET', '/metrics'); " \
+          "print(c.getresponse().status)"
+    return int(subprocess.check_output(["/usr/bin/python3", "-c", get], user=user, cwd="/"))
+
+
+@test
+def local_accounts():
+    """without a token, only those read who may read at the control socket"""
+    with Web(h1) as web:
+        assert [status_for(user, web) for user in ("root", "nobody", "games")] == [200, 200, 403]
 
 
 @test

@@ -66,7 +66,7 @@ NOT_HERE = {"hap": "Debian's Xen has no shadow paging", "oos": "Debian's Xen has
 # What libxl leaves open for the guest at first, and the host to which it migrates is told.
 FILLED = "b_info/avail_vcpus", "b_info/max_vcpus", "b_info/dm_restrict"
 # Each host decides where a console listens.
-HOSTS_OWN = "b_info/type.hvm/vnc/listen", "b_info/type.hvm/vnc/findunused"
+HOSTS_OWN = "vnc/listen", "vnc/findunused", "vnc/display"
 FATES = "told", "harmless", "carried", "refused", "unknown"  # the worst key's is the option's
 
 # ---- the guests: all that is carried and goes together ----------------------------------------------
@@ -285,7 +285,7 @@ def lost(before, after):
             continue
         if key not in a and key in FILLED or (key not in a or key not in b) and plain in usual.split():
             continue
-        if fate != "harmless" and key not in HOSTS_OWN:
+        if fate != "harmless" and not key.endswith(HOSTS_OWN):
             wrong.append(f"{key}: {a.get(key)} before, {b.get(key)} afterwards")
     return wrong
 

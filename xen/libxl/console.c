@@ -2,16 +2,18 @@
  * decides where they lead.
  *
  * A screen is always shown by VNC on the next host, also if it was an SDL window or SPICE. It
- * listens at that host's `vnc-listen` if it has a password, and at 127.0.0.1 if not. It takes the
- * next free port if its own is in use. A serial port that led to a file or listened on a port gets
- * a pty, as for `xl console`. */
+ * listens at that host's `vnc-listen` if it has a password, and takes the next free port if its own
+ * is in use. Without one it gets a UNIX socket, since every account can reach 127.0.0.1. A serial
+ * port that led to a file or listened on a port gets a pty, as for `xl console`. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "xen/libxl/internal.h"
+#include "xen/libxl/vnc.h"
 
 #define DISPLAY_MOST 99 /* libxl looks for a free one up to this */
 #define LOOPBACK     "127.0.0.1"
+#define UNIX         "unix:"
 
 static bool is_on(libxl_defbool b)
 {
@@ -27,6 +29,13 @@ static bool given(const char *text)
 
 static void leave_screen(libxl_vnc_info *vnc, libxl_sdl_info *sdl)
 {
+    /* See place_screen(). */
+    if (given(vnc->listen) &&
+        (vnc->listen[0] == '[' ||
+         !strncmp(vnc->listen, UNIX VNC_SOCKETS, strlen(UNIX VNC_SOCKETS))) &&
+        strrchr(vnc->listen, ':'))
+        vnc->display = (int)strtol(strrchr(vnc->listen, ':') + 1, NULL, 10);
+
     if (is_on(sdl->enable))
         libxl_defbool_set(&vnc->enable, true);
     if (vnc->display < 0 || vnc->display > DISPLAY_MOST)
@@ -89,33 +98,48 @@ void backend_console_leave(libxl_domain_config *c)
 
 /* ---- a guest that comes */
 
-static int place_screen(const struct backend *lx, libxl_vnc_info *vnc)
+/* libxl takes what follows a colon for the display. So an address with colons ends with the
+ * display's number itself, from where leave_screen() takes it back. */
+static int place_screen(const struct backend *lx, const libxl_uuid *guest, libxl_vnc_info *vnc)
 {
-    bool open = given(vnc->passwd) && given(lx->allowed.vnc_listen);
-    const char *at = open ? lx->allowed.vnc_listen : LOOPBACK;
-    bool six = strchr(at, ':') != NULL;
+    const char *at = given(lx->allowed.vnc_listen) ? lx->allowed.vnc_listen : LOOPBACK;
+    char uuid[VI_ID_TEXT];
+    struct vi_id id;
+    int len;
 
     free(vnc->listen);
     vnc->listen = NULL;
     libxl_defbool_unset(&vnc->findunused);
-    if (!open)
-        return 0; /* libxl's default is 127.0.0.1 */
+    if (!libxl_defbool_is_default(vnc->enable) && !is_on(vnc->enable))
+        return 0;
 
-    /* libxl takes what follows a colon for the display, so an IPv6 address must name that itself */
-    if ((six ? asprintf(&vnc->listen, "[%s]:%d", at, vnc->display)
-             : asprintf(&vnc->listen, "%s", at)) < 0) {
+    memcpy(id.b, libxl_uuid_bytearray_const(guest), sizeof id.b);
+    if (!given(vnc->passwd)) {
+        libxl_defbool_set(&vnc->findunused, false);
+        len =
+            asprintf(&vnc->listen, UNIX VNC_SOCKETS "%s:%d", vi_id_format(&id, uuid), vnc->display);
+    } else if (strchr(at, ':')) {
+        len = asprintf(&vnc->listen, "[%s]:%d", at, vnc->display);
+    } else {
+        len = asprintf(&vnc->listen, "%s", at);
+    }
+
+    if (len < 0) {
         vnc->listen = NULL;
         return VI_ENOMEM;
     }
-    vnc->display = six ? 0 : vnc->display;
+    if (strchr(vnc->listen, ':'))
+        vnc->display = 0;
     return 0;
 }
 
 int backend_console_come(struct backend *lx, libxl_domain_config *c)
 {
-    int err = c->c_info.type == LIBXL_DOMAIN_TYPE_HVM ? place_screen(lx, &c->b_info.u.hvm.vnc) : 0;
+    const libxl_uuid *guest = &c->c_info.uuid;
+    int err =
+        c->c_info.type == LIBXL_DOMAIN_TYPE_HVM ? place_screen(lx, guest, &c->b_info.u.hvm.vnc) : 0;
 
     for (int i = 0; !err && i < c->num_vfbs; i++)
-        err = place_screen(lx, &c->vfbs[i].vnc);
+        err = place_screen(lx, guest, &c->vfbs[i].vnc);
     return err;
 }

@@ -106,8 +106,11 @@ static int open_screen(struct backend_op *op, char *why, size_t cap)
 {
     pid_t pid = device_model(op->lx, op->domid);
     int port = read_number(op->lx, op->domid, "console/vnc-port");
-    if (pid && port)
-        return vnc_connect(pid, port, why, cap);
+    char path[sizeof VNC_SOCKETS + VI_ID_TEXT], uuid[VI_ID_TEXT];
+
+    snprintf(path, sizeof path, VNC_SOCKETS "%s", vi_id_format(&op->uuid, uuid));
+    if (pid)
+        return vnc_connect(pid, port, path, why, cap);
 
     return vi_fail(VI_EUNSUPPORTED, why, cap, HV_NO_SCREEN);
 }

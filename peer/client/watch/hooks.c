@@ -22,6 +22,7 @@
 #include "peer/client/watch/hook_run.h"
 #include "peer/client/watch/watch.h"
 
+#define HOOKS_USER "violin-hooks"
 #define LOOK_EVERY 3 /* seconds between two looks for a peer, or for the first hook */
 #define STRIKES    3 /* so often in a row a hook may exceed its time */
 #define REST       (10 * VI_MIN)
@@ -52,11 +53,19 @@ struct runner {
 
 /* ---- the rights ---- */
 
+/* Never the peer's user, who can read its keys. The package makes the first of these. */
+static const char *usual_user(const struct config *c)
+{
+    if (getpwnam(HOOKS_USER))
+        return HOOKS_USER;
+    return strcmp(c->user, "nobody") ? "nobody" : "daemon";
+}
+
 /* The peer's group may read through the control socket, as this process and its hooks do. New
  * privileges stay possible, since a mail program may need them (setgid). */
 static bool drop_rights(const struct config *c)
 {
-    const char *name = c->hooks_user[0] ? c->hooks_user : c->user;
+    const char *name = c->hooks_user[0] ? c->hooks_user : usual_user(c);
     const struct passwd *p = getpwnam(name);
     const struct group *g = getgrnam(c->group);
     if (geteuid() != 0)

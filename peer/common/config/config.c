@@ -61,7 +61,8 @@ static const struct key keys[] = {
            "Directory with hooks: executables that are run on each event. Only root may be able to "
            "change them."),
     K_TEXT("hooks-user", hooks_user, "",
-           "User as which hooks run. If it is empty, that is the peer's user."),
+           "User as which hooks run. If it is empty, that is `violin-hooks`, who may use the "
+           "commands that change nothing."),
     K_WHOLE("hooks-timeout", hooks_timeout, 30, 1, 3600, "s",
             "How long each hook may run for one event before it is killed."),
     K_PART("Network and members"),
@@ -203,7 +204,7 @@ static const struct key keys[] = {
            "This host runs its own, without privileges."),
     K_TEXT("vnc-listen", vnc_listen, "127.0.0.1",
            "IP address at which the VNC consoles of guests from other hosts listen. A console "
-           "without a password always listens at 127.0.0.1."),
+           "without a password is reached only by `violin guest screen`."),
     K_PART("Policy"),
     K_WORD("mode", mode, "observe", "observe|auto",
            "Whether the policy only says what it would do, or does it."),

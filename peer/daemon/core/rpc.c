@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/accounts/accounts.h"
 #include "peer/base/assert.h"
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
@@ -395,7 +396,7 @@ static int rights(struct rpc *r, int fd)
         return r->guard->admits(r->d, cred.uid);
     if (cred.uid == 0 || cred.uid == geteuid())
         return 2;
-    return r->has_gid && unix_user_in_group(cred.uid, cred.gid, r->gid) ? 1 : 0;
+    return r->has_gid && (cred.gid == r->gid || account_in_group(cred.uid, r->gid)) ? 1 : 0;
 }
 
 /* Closes one connection if there are too many: the one that was silent for longest, preferably one

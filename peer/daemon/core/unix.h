@@ -3,9 +3,7 @@
 #define PEER_CORE_UNIX_H
 
 #include <stdbool.h>
-#include <sys/types.h>
 
-bool unix_user_in_group(uid_t uid, gid_t gid, gid_t wanted);
 /* If nobody listens, a peer that was killed left the socket file behind, and it can be replaced. */
 bool unix_socket_listens(const char *path);
 

@@ -24,8 +24,8 @@ const struct cli_command cli_guest_console_commands[] = {
     {.name = "guest screen",
      .args = "GUEST",
      .what = "Make a guest's VNC screen reachable at 127.0.0.1.",
-     .text = "It prints the port, and runs until it is interrupted. Every user of this host can "
-             "connect there, unless the guest has a `vncpasswd`. When the guest migrates or "
+     .text = "It prints the port, and runs until it is interrupted. Only you and root can "
+             "connect there, also through `ssh -L`. When the guest migrates or "
              "reboots, viewers must connect again, at the same port.",
      .options = screen_options,
      .fails = "the guest doesn't run or has no screen, or the port is in use",

@@ -6,12 +6,14 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "peer/base/accounts/accounts.h"
 #include "peer/client/commands/console/reach.h"
 
 #define SCREEN_VIEWERS_MOST 8
@@ -50,6 +52,21 @@ static int serve_viewer(struct reach *r, int viewer)
     return CLI_OK;
 }
 
+/* Root, or whoever has given the command, perhaps through sudo. */
+static bool may_view(int viewer)
+{
+    const char *invoker = getenv("SUDO_UID");
+    uid_t uid;
+
+    if (!account_of_connection(viewer, &uid))
+        return false;
+    if (!uid || uid == getuid() || (invoker && uid == strtoul(invoker, NULL, 10)))
+        return true;
+
+    fprintf(stderr, "violin: a viewer is refused: the user %u hasn't given this command\n", uid);
+    return false;
+}
+
 static int serve_viewers(struct reach *r, int listener)
 {
     pid_t parent = getpid();
@@ -61,6 +78,11 @@ static int serve_viewers(struct reach *r, int listener)
             continue;
         if (viewer < 0)
             return cli_fail("no viewer can be accepted: %s", strerror(errno));
+
+        if (!may_view(viewer)) {
+            close(viewer);
+            continue;
+        }
 
         while (viewers && waitpid(-1, NULL, WNOHANG) != 0)
             viewers--;
@@ -124,7 +146,7 @@ int cli_do_guest_screen(struct cli_client *c, struct args *a)
     if (a->json)
         printf("{\"address\":\"127.0.0.1\",\"port\":%u}\n", (unsigned)port);
     else
-        printf("The screen of %s is at 127.0.0.1:%u, for every user of this host, until Ctrl-C.\n"
+        printf("The screen of %s is at 127.0.0.1:%u, for you and root, until Ctrl-C.\n"
                "Show it with `vncviewer 127.0.0.1::%u`.\n",
                r.name, (unsigned)port, (unsigned)port);
     fflush(stdout);

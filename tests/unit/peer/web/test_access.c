@@ -42,31 +42,33 @@ static void test_host(void **unused)
 
 static void test_token(void **unused)
 {
-    struct access a = {.loopback = true};
+    struct access a = {0};
     const struct sockaddr_in from = {.sin_family = AF_INET,
                                      .sin_addr = {.s_addr = htonl(0xc0000207)}}; /* 192.0.2.7 */
     const struct sockaddr *s = (const struct sockaddr *)&from;
     (void)unused;
-    assert_true(access_allowed(&a, s, NULL));
-    a.loopback = false;
-    assert_false(access_allowed(&a, s, NULL));
+    assert_true(access_allowed(&a, s, SENDER_READER, NULL));
+    assert_false(access_allowed(&a, s, SENDER_STRANGER, NULL));
+    assert_false(access_allowed(&a, s, SENDER_AWAY, NULL));
     a.token = TOKEN;
-    a.loopback = true; /* a token is needed even so */
-    assert_false(access_allowed(&a, s, NULL));
-    assert_false(access_allowed(&a, s, ""));
-    assert_true(access_allowed(&a, s, "Bearer " TOKEN));
-    assert_false(access_allowed(&a, s, "Bearer " TOKEN "y"));
-    assert_false(access_allowed(&a, s, "Bearer"));
-    assert_true(access_allowed(&a, s, "basic YWRtaW46Y29ycmVjdCBob3JzZSBiYXR0ZXJ5"));
-    assert_false(access_allowed(&a, s, "Basic Y29ycmVjdCBob3JzZSBiYXR0ZXJ5")); /* without a user */
-    assert_false(access_allowed(&a, s, "Basic YWRtaW46"));
-    assert_false(access_allowed(&a, s, "Basic ????"));
+    assert_false(access_allowed(&a, s, SENDER_READER, NULL));
+    assert_true(access_allowed(&a, s, SENDER_STRANGER, "Bearer " TOKEN));
+    assert_false(access_allowed(&a, s, SENDER_AWAY, ""));
+    assert_true(access_allowed(&a, s, SENDER_AWAY, "Bearer " TOKEN));
+    assert_false(access_allowed(&a, s, SENDER_AWAY, "Bearer " TOKEN "y"));
+    assert_false(access_allowed(&a, s, SENDER_AWAY, "Bearer"));
+    assert_true(access_allowed(&a, s, SENDER_AWAY, "basic YWRtaW46Y29ycmVjdCBob3JzZSBiYXR0ZXJ5"));
+    assert_false(access_allowed(&a, s, SENDER_AWAY,
+                                "Basic Y29ycmVjdCBob3JzZSBiYXR0ZXJ5")); /* without a user */
+    assert_false(access_allowed(&a, s, SENDER_AWAY, "Basic YWRtaW46"));
+    assert_false(access_allowed(&a, s, SENDER_AWAY, "Basic ????"));
     assert_true(access_address("192.0.2.7", a.proxy[0]));
     a.n_proxies = 1;
-    assert_true(access_allowed(&a, s, NULL));
+    assert_true(access_allowed(&a, s, SENDER_AWAY, NULL));
+    assert_false(access_allowed(&a, s, SENDER_STRANGER, NULL));
     assert_true(access_address("192.0.2.8", a.proxy[0]));
-    assert_false(access_allowed(&a, s, NULL));
-    assert_false(access_allowed(&a, NULL, NULL));
+    assert_false(access_allowed(&a, s, SENDER_AWAY, NULL));
+    assert_false(access_allowed(&a, NULL, SENDER_AWAY, NULL));
 }
 
 int main(void)

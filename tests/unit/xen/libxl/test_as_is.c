@@ -305,8 +305,13 @@ static void test_vnc(void **state)
     start(w, "hvm", "'type.hvm':{'vnc':{'listen':'0.0.0.0','display':300,'findunused':'False'}}",
           "");
     moves(w);
-    assert_null(vnc->listen); /* it has no password, so it stays at 127.0.0.1 */
-    assert_true(libxl_defbool_is_default(vnc->findunused));
+    assert_non_null(strstr(vnc->listen, "unix:/var/run/xen/")); /* it has no password */
+    assert_false(libxl_defbool_val(vnc->findunused));
+
+    start(w, "hvm", "'type.hvm':{'vnc':{'listen':'unix:/var/run/xen/violin-screen-ab:7'}}", "");
+    moves(w);
+    assert_string_equal(strrchr(vnc->listen, ':'), ":7");
+    assert_int_equal(vnc->display, 0);
 
     start(w, "hvm", "'type.hvm':{'vnc':{'listen':'192.0.2.1','display':3,'passwd':'se cret'}}", "");
     moves(w);
@@ -355,7 +360,7 @@ static void test_other_screens(void **state)
         ",'vfbs':[{'devid':0,'vnc':{'listen':'0.0.0.0','passwd':'x'},'keymap':'de'}],'vkbs':[{}]");
     moves(w);
     assert_true(there->num_vfbs == 1 && there->num_vkbs == 1);
-    assert_null(there->vfbs[0].vnc.listen);
+    assert_string_equal(there->vfbs[0].vnc.listen, "127.0.0.1");
     assert_string_equal(there->vfbs[0].vnc.passwd, "x");
     assert_string_equal(there->vfbs[0].keymap, "de");
 }

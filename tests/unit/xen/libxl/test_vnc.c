@@ -5,6 +5,7 @@
 
 #include <netinet/in.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
@@ -29,9 +30,9 @@ static void test_its_address_is_found(void **unused)
     int port, server = bound(INADDR_LOOPBACK + 1, &port);
     (void)unused;
 
-    assert_int_equal(vnc_connect(getpid(), port, why, sizeof why), VI_EUNSUPPORTED);
+    assert_int_equal(vnc_connect(getpid(), port, VNC_SOCKETS, why, sizeof why), VI_EUNSUPPORTED);
     assert_int_equal(listen(server, 1), 0);
-    int fd = vnc_connect(getpid(), port, why, sizeof why);
+    int fd = vnc_connect(getpid(), port, VNC_SOCKETS, why, sizeof why);
     assert_true(fd >= 0);
     assert_int_equal(close(accept(server, NULL, NULL)), 0);
     close(fd);
@@ -51,16 +52,35 @@ static void test_the_port_of_another_process_is_refused(void **unused)
 
     int server = bound(INADDR_LOOPBACK, &port);
     assert_int_equal(listen(server, 1), 0);
-    assert_int_equal(vnc_connect(child, port, why, sizeof why), VI_EUNSUPPORTED);
+    assert_int_equal(vnc_connect(child, port, VNC_SOCKETS, why, sizeof why), VI_EUNSUPPORTED);
     close(server);
     close(alive[0]);
     close(alive[1]);
+}
+
+static void test_only_its_own_unix_socket(void **unused)
+{
+    struct sockaddr_un at = {.sun_family = AF_UNIX};
+    char why[200], folder[] = "/tmp/violin-vnc-XXXXXX", path[64];
+    int server = socket(AF_UNIX, SOCK_STREAM, 0);
+    (void)unused;
+
+    snprintf(path, sizeof path, "%s/guest", mkdtemp(folder));
+    snprintf(at.sun_path, sizeof at.sun_path, "%s:7", path);
+    assert_false(bind(server, (struct sockaddr *)&at, sizeof at) || listen(server, 1));
+    assert_int_equal(vnc_connect(getpid(), 0, VNC_SOCKETS, why, sizeof why), VI_EUNSUPPORTED);
+    assert_int_equal(vnc_connect(getpid(), 0, folder, why, sizeof why), VI_EUNSUPPORTED);
+
+    int fd = vnc_connect(getpid(), 0, path, why, sizeof why);
+    assert_true(fd >= 0);
+    assert_false(close(fd) || close(server) || unlink(at.sun_path) || rmdir(folder));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_its_address_is_found),
+        cmocka_unit_test(test_only_its_own_unix_socket),
         cmocka_unit_test(test_the_port_of_another_process_is_refused)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
