@@ -323,7 +323,7 @@ class Lab:
         operators = {h.name for h in (self.hosts if "--operate" in invitation else [first])}
         for h in self.hosts:
             wait_for(f"{h.name} knows what the others may order",
-                     lambda h=h: operators <= {m["name"] for m in h.json("members") if m["capabilities"]}, 60)
+                     lambda h=h: operators <= {m["name"] for m in h.json("members") if m.get("capabilities")}, 60)
 
     def wait_members(self, n, hosts=None, seconds=60):
         for h in hosts or self.hosts:

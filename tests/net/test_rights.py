@@ -102,12 +102,38 @@ def an_invitation_without_it():
 
 @test
 @needs()
+def the_recipe_for_logging_in():
+    """it reaches the guests, and they don't reach the host"""
+    lab.guest(h1, "web-1", "10.9.0.11", h1.json("env", "create", "web")["bridge"], memory=64, used=32)
+    lab.namespaces.append(login := lab.prefix + "login")
+    run("ip", "netns", "add", login)  # from inside the host's namespace, it would end with the command
+    with open(os.path.join(ROOT, "deploy/doc/cloud.md")) as f:
+        recipe = f.read().split("## Logging in")[1].split("```")[1].replace("ip netns add login && ", "")
+    for line in recipe.replace("login", login).splitlines():
+        if line.startswith("violin"):
+            h1.violin(*line.split()[1:])
+        elif "ssh" not in line:
+            run("ip", "netns", "exec", h1.ns, "sh", "-c", line)
+    wait_for("the guest answers", lambda: run("ip", "netns", "exec", login, "ping", "-c1", "-W1", "10.9.0.11"))
+
+    guest = lab.prefix + "g-web-1"
+    run("ip", "-n", guest, "route", "add", "default", "via", "10.9.0.200")
+    for ns, address, reached in (h1.ns, h1.ip, True), (guest, h1.ip, False), (guest, "10.9.0.200", False):
+        connect = f"import socket; socket.create_connection(('{address}', 7411), 2)"
+        assert (run("ip", "netns", "exec", ns, sys.executable, "-c", connect, check=False).returncode == 0) == reached
+
+
+part("plain", form)
+
+
+@test
 def a_host_without_operate_keeps_to_its_own():
     """the others refuse what it signs or orders for their guests"""
     join(plain)
-    h1.violin("drain", h1.name, "--deadline", "1h")
+    h1.violin("env", "rule", "db", "never", "db-1", plain.name)
+    h1.violin("drain", h1.name)
     plain.violin("image", "add", lab.dir + "/vmlinuz")
-    wait_for("it knows the drain", lambda: member(h1, plain).get("draining"))
+    wait_for("it knows the drain", lambda: plain.json("explain", h1.name).get("draining"))
     h1.violin("env", "lock", "db")
     plain.order(*"env create mine --guests 2 --kernel vmlinuz --memory 64 --disk 4M".split())
     h1.violin("undrain")
@@ -131,29 +157,6 @@ def a_host_without_operate_keeps_to_its_own():
     assert all(after.get(key) == before.get(key) for key in ("locked", "allowed", "priority", "bandwidth_mib_s"))
     assert after["locked"] and running_on(lab.where("db-1")[0]) == {"db-1"}
     plain.stop()
-
-
-@test
-@needs()
-def the_recipe_for_logging_in():
-    """it reaches the guests, and they don't reach the host"""
-    lab.guest(h1, "web-1", "10.9.0.11", h1.json("env", "create", "web")["bridge"], memory=64, used=32)
-    lab.namespaces.append(login := lab.prefix + "login")
-    run("ip", "netns", "add", login)  # from inside the host's namespace, it would end with the command
-    with open(os.path.join(ROOT, "deploy/doc/cloud.md")) as f:
-        recipe = f.read().split("## Logging in")[1].split("```")[1].replace("ip netns add login && ", "")
-    for line in recipe.replace("login", login).splitlines():
-        if line.startswith("violin"):
-            h1.violin(*line.split()[1:])
-        elif "ssh" not in line:
-            run("ip", "netns", "exec", h1.ns, "sh", "-c", line)
-    wait_for("the guest answers", lambda: run("ip", "netns", "exec", login, "ping", "-c1", "-W1", "10.9.0.11"))
-
-    guest = lab.prefix + "g-web-1"
-    run("ip", "-n", guest, "route", "add", "default", "via", "10.9.0.200")
-    for ns, address, reached in (h1.ns, h1.ip, True), (guest, h1.ip, False), (guest, "10.9.0.200", False):
-        connect = f"import socket; socket.create_connection(('{address}', 7411), 2)"
-        assert (run("ip", "netns", "exec", ns, sys.executable, "-c", connect, check=False).returncode == 0) == reached
 
 
 with lab:

@@ -401,20 +401,6 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
     return 0;
 }
 
-static bool signer_outdated(const struct daemon *d, const struct cert *c, bool all)
-{
-    struct vi_id signer;
-    cert_peer_id(&signer, c->ed);
-    return keyring_revoked(d->keyring, &signer) || keyring_env_withdrawn(d->keyring, c->ed) ||
-           (!vi_id_equal(&c->authority, &d->me.cert.authority) &&
-            (all || vi_id_equal(&signer, &d->me.id)));
-}
-
-bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all)
-{
-    return signer_outdated(d, c, all) || !keyring_has_operated(d->keyring, c);
-}
-
 /* Otherwise a host that was away would refuse the removal, and keep the environment. */
 static void resign_removals(struct daemon *d)
 {
@@ -447,8 +433,7 @@ void envs_resign(struct daemon *d, bool all)
         envs_template_resign(d, e, all);
         envs_protection_resign(d, e, all);
         envs_migration_resign(d, e, all);
-        if (envs_is_harmless(d, &e->def, &c) ? !signer_outdated(d, &c, all)
-                                             : !envs_signature_outdated(d, &c, all))
+        if (!envs_definition_outdated(d, &e->def, &c, all))
             continue;
         def = e->def;
         if (publish(d, &def, why, sizeof why))

@@ -37,6 +37,8 @@ struct envs {
 /* judge.c: may a host without `operate` sign this definition? */
 bool envs_is_harmless(struct daemon *d, const struct env_definition *def,
                       const struct cert *signer);
+bool envs_definition_outdated(struct daemon *d, const struct env_definition *def,
+                              const struct cert *signer, bool all);
 
 /* bridges.c */
 /* Fills in which bridge this host has for it, and whether that is proved. */

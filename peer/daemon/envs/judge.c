@@ -212,3 +212,24 @@ int envs_may_remove(struct daemon *d, const struct env *e, char *why, size_t cap
     const struct env_definition removal = {.id = e->def.id, .removed = true};
     return envs_is_harmless(d, &removal, &d->me.cert) ? 0 : net_check_operate(d, why, cap);
 }
+
+static bool signer_outdated(const struct daemon *d, const struct cert *c, bool all)
+{
+    struct vi_id signer;
+    cert_peer_id(&signer, c->ed);
+    return keyring_revoked(d->keyring, &signer) || keyring_env_withdrawn(d->keyring, c->ed) ||
+           (!vi_id_equal(&c->authority, &d->me.cert.authority) &&
+            (all || vi_id_equal(&signer, &d->me.id)));
+}
+
+bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all)
+{
+    return signer_outdated(d, c, all) || !has_operated(d, c);
+}
+
+bool envs_definition_outdated(struct daemon *d, const struct env_definition *def,
+                              const struct cert *signer, bool all)
+{
+    return envs_is_harmless(d, def, signer) ? signer_outdated(d, signer, all)
+                                            : envs_signature_outdated(d, signer, all);
+}
