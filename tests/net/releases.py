@@ -1,6 +1,7 @@
 """What the checks of upgrades share. RELEASED=PROGRAM is the release that their hosts begin with.
 
-With HOST_BY_HOST=1 its hosts work beside upgraded ones. Otherwise all hosts stop, and this program opens what they have stored."""
+With HOST_BY_HOST=1 its hosts work beside upgraded ones. Otherwise all hosts stop, and this program opens what
+they have stored."""
 import os
 import sys
 

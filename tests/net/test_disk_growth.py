@@ -96,7 +96,7 @@ def while_the_guest_writes():
     writes_beyond(h2, "data", 2)
     has_all_writes(h2, "g")
 
-    wait_for("the old copy is refused", lambda: "only the true copy" in refusal(h1, "data"), 60)
+    wait_for("the old copy is refused", lambda: "only the primary copy" in refusal(h1, "data"), 60)
     migrate(h2, "g", h1)
     may_grow(h1, "data")
     with old_copy:

@@ -301,7 +301,7 @@ def its_guest_is_left_to_xl(case):
     return case.guest(lambda guest: guest.runs is not True and guest.kept is not True)
 
 
-@explains("no disk `", "no such disk", "no longer has the disk", "was removed meanwhile", "only the true copy")
+@explains("no disk `", "no such disk", "no longer has the disk", "was removed meanwhile", "only the primary copy")
 def there_is_no_such_disk(case):
     return case.action.disk and (case.state(lambda state: case.action.disk not in state.disks)
                                  or case.disk(lambda disk: disk.optional))
@@ -529,7 +529,7 @@ def some_guest_is_abroad(case):
     return case.beside("env move") or case.state(lambda s: any(guest.may_be_abroad for guest in s.guests.values()))
 
 
-@explains("no guest (.* )?on this host", "no disk `", "only the true copy", "no host of this domain confirms",
+@explains("no guest (.* )?on this host", "no disk `", "only the primary copy", "no host of this domain confirms",
           "doesn't allow another domain this command", "no guest `", "has no `.*` of your domain")
 def it_is_abroad(case):
     return not case.action.works_abroad and (case.guest(lambda guest: guest.may_be_abroad) or
@@ -625,7 +625,7 @@ def another_environment_is_arriving_there(case):
 # ---- mishaps
 
 @explains("does(n't| not) answer", "is absent", "no living member", "has restarted Violin", "may have been carried out",
-          "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
+          "no host of this domain confirms", "only the primary copy", "there is no operation", "belongs to host",
           "is known: use its UUID", "can't reach its hypervisor",
           "Violin was restarted there", "Violin is being stopped", r"host\d is stopping",
           "is being (started|stopped|stopped by force|resized|removed): see", "is getting new guests",

@@ -6,8 +6,7 @@
 
 /* One change makes the whole command a change. Each answer with `changed` is noted in this way. */
 void cli_note_change(struct cli_client *c, bool changed);
-/* Prints a command's result as a line of JSON, with `changed` if that is known. A peer of an
- * earlier release doesn't tell. */
+/* Prints a command's result as a line of JSON, with `changed` if that is known. */
 void cli_json_result(const struct cli_client *c, const msgpack_object *result);
 /* The same for a command that has found everything as it should be. */
 void cli_json_unchanged(struct cli_client *c, const msgpack_object *result);

@@ -172,8 +172,7 @@ static int check_arguments(const struct cli_command *c, unsigned n, char **words
  * when its second word is found, and options may stand before that. */
 struct reading {
     const struct cli_option *option[OPTIONS_MAX];
-    struct option longs[2 * OPTIONS_MAX + 2];
-    char abbreviation[OPTIONS_MAX][32];
+    struct option longs[OPTIONS_MAX + 2];
     char letters[2 * OPTIONS_MAX + 8];
     unsigned n;
     struct {
@@ -207,26 +206,6 @@ static void collect_options(struct reading *r, const char *word)
             for (unsigned i = 0; (o = cli_option_at(c, i)); i++)
                 add_option(r, o);
     r->longs[r->n] = (struct option){"help", no_argument, NULL, 'h'};
-}
-
-/* Makes whole names of the released abbreviations among the arguments. */
-static void add_abbreviations(struct reading *r, int argc, char **argv)
-{
-    unsigned n = 0;
-
-    for (int k = 1; k < argc; k++) {
-        size_t len = strncmp(argv[k], "--", 2) ? 0 : strcspn(argv[k] + 2, "=");
-
-        for (unsigned i = 0; len && i < r->n && n < OPTIONS_MAX; i++) {
-            if (!cli_abbreviated(argv[0], argv[k] + 2, len, r->option[i]->name))
-                continue;
-
-            struct option *o = &r->longs[r->n + 1 + n];
-            snprintf(r->abbreviation[n], sizeof r->abbreviation[n], "%.*s", (int)len, argv[k] + 2);
-            *o = r->longs[i];
-            o->name = r->abbreviation[n++];
-        }
-    }
 }
 
 static const struct cli_option *returned(const struct reading *r, int key)
@@ -402,7 +381,6 @@ static int run_command(const struct cli_context *x, struct args *a)
     err = a->command->ask ? a->command->ask(&client, a) : call_once(&client, a);
     if (err == CLI_EXISTS) /* the command makes nothing that a script would repeat */
         err = cli_print_error(&client);
-    cli_own_free(&client);
     cli_disconnect(&client);
     return err;
 }
@@ -440,7 +418,6 @@ static int run_line(const struct cli_context *x, int argc, char **argv, bool *is
     if (!a.command)
         return cli_unknown_command(NULL, argv[0]);
     collect_options(&r, argv[0]);
-    add_abbreviations(&r, argc, argv);
     err = read_options(&r, a.command, argc, argv);
     if (err)
         return err;

@@ -249,14 +249,14 @@ int cli_print_error(const struct cli_client *c)
 
 void cli_keep_error(struct cli_client *c, const msgpack_object *error)
 {
-    char reason[VI_REASON_TEXT];
+    char reason[VI_REASON_TEXT] = "";
 
     c->code = (int)cli_get_number(error, "code", 0);
     if (!cli_get_text(error, "message", c->error, sizeof c->error))
         snprintf(c->error, sizeof c->error, "refused");
 
-    c->is_older = !cli_get_text(error, "reason", reason, sizeof reason);
-    c->reason = c->is_older ? vi_reason_of_words(c->code, c->error) : vi_reason_named(reason);
+    (void)cli_get_text(error, "reason", reason, sizeof reason);
+    c->reason = vi_reason_named(reason);
 }
 
 static int keep_error(struct cli_client *c, const msgpack_object *e)

@@ -34,7 +34,6 @@ struct cli_client {
     bool denied;         /* the caller may not use the socket */
     int code;            /* of the latest error in an answer, as in peer/base/err.h */
     enum vi_reason reason; /* of that error; it counts only with its code */
-    bool is_older;         /* the peer has given it no reason, so it follows no guest either */
     char error[1024];      /* why the socket can't be used, or the latest error in an answer; for
                               cli_print_error() */
     const struct cli_host *host; /* for what is said when nobody answers; NULL: it isn't known */
@@ -56,8 +55,7 @@ struct cli_client {
     bool is_cut_off;                /* the connection has ended during the latest call */
     double deadline;                /* of `--timeout`, by cli_seconds_now(); 0: there is none */
     bool knows_change, has_changed; /* see changed.h */
-    struct cli_own *own;
-    const struct cli_param *login; /* for an owner: each connection begins with `owner.login` */
+    const struct cli_param *login;  /* for an owner: each connection begins with `owner.login` */
 };
 
 /* Connects with the first call, so that a wrong argument is found without a peer. */

@@ -133,9 +133,6 @@ const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i);
 /* Its value; NULL if it wasn't given, has none, or is one of `disk`. */
 const char *cli_option_text(const struct args *a, const struct cli_option *o);
 
-/* abbreviations.c: did these `len` letters mean that option in a release's command `word`? */
-bool cli_abbreviated(const char *word, const char *letters, size_t len, const char *option);
-
 /* suggestions.c: says that `word` is no command, and which one may be meant. family: the word
  * before it, or NULL. Returns CLI_USAGE. */
 int cli_unknown_command(const char *family, const char *word);

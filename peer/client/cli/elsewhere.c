@@ -70,8 +70,6 @@ static int have_peer_retry(struct cli_client *c, const char *method, const struc
 {
     c->code = 0;
     int err = cli_call_plain(c, "retry", NULL, result);
-    if (c->code == VI_ENOTFOUND)
-        return cli_own_retry(c, method, params, result);
     return err ? err : cli_call_plain(c, method, params, result);
 }
 
@@ -116,8 +114,5 @@ int cli_call(struct cli_client *c, const char *method, const struct cli_param *p
     c->followed = finds || follows_again(c, method) ? method : NULL;
     int err = call_patiently(c, method, params, result);
     c->followed = NULL;
-
-    if (finds && err == CLI_FAILED && c->is_older && cli_own_search(c))
-        err = call_patiently(c, method, params, result);
     return err == CLI_FAILED && !c->quiet && !c->silent ? cli_print_error(c) : err;
 }

@@ -10,6 +10,9 @@
 #include "peer/client/cli/command.h"
 #include "peer/common/operation/operation.h"
 
+#define LOCATE_EVERY_MS 500
+#define SETTLE_MOST_S   180
+
 /* For the signal's handler. */
 static char how_to_wait[100], how_to_cancel[100];
 static volatile sig_atomic_t cancellable;
@@ -50,49 +53,24 @@ static int call_quietly(struct cli_client *c, const char *method, const struct c
     return err;
 }
 
-/* A peer without `operation.id` knows these only as plain calls. */
-static bool is_newer_kind(const char *method)
-{
-    return !strcmp(method, "disk.attach") || !strcmp(method, "disk.detach") ||
-           !strcmp(method, "guest.set") || !strcmp(method, "guest.eject");
-}
-
 /* With an id that is known beforehand, the call can be repeated after a restart of the peer. */
-static int start_in_peer(struct cli_client *c, const char *method, const struct cli_param *params,
-                         msgpack_object *result)
-{
-    int err = call_quietly(c, "operation.id", NULL, result);
-    if (err && c->code != VI_ENOTFOUND)
-        return c->quiet ? err : cli_ended(c, err);
-
-    bool has_id = !err && cli_get_text(result, "operation", c->operation, sizeof c->operation);
-    c->code = 0;
-    if (!has_id && is_newer_kind(method))
-        return cli_call(c, method, params, result);
-
-    err =
-        cli_call(c, "operation.start",
-                 CLI_PARAMS(P_TEXT("method", method), P_MAP("params", params),
-                            P_FLAG("disks", c->with_disks), P_TEXT_IF(has_id, "id", c->operation)),
-                 result);
-    c->operation[0] = '\0';
-    if (!err)
-        cli_get_text(result, "operation", c->operation, sizeof c->operation);
-    return err;
-}
-
 int cli_begin(struct cli_client *c, const char *method, const struct cli_param *params,
               msgpack_object *result)
 {
     c->operation[0] = '\0';
-
-    /* A peer that knows the method misses its parameter. */
-    int err = call_quietly(c, "operation.wait", NULL, result);
-    if (c->code == VI_ENOTFOUND)
-        return cli_own_start(c, method, params, result);
-    if (c->code != VI_EINVAL)
+    int err = call_quietly(c, "operation.id", NULL, result);
+    if (err)
         return c->quiet ? err : cli_ended(c, err);
-    return start_in_peer(c, method, params, result);
+
+    cli_get_text(result, "operation", c->operation, sizeof c->operation);
+    err = cli_call(c, "operation.start",
+                   CLI_PARAMS(P_TEXT("method", method), P_MAP("params", params),
+                              P_FLAG("disks", c->with_disks), P_TEXT("id", c->operation)),
+                   result);
+    c->operation[0] = '\0';
+    if (!err)
+        cli_get_text(result, "operation", c->operation, sizeof c->operation);
+    return err;
 }
 
 int cli_begin_make(struct cli_client *c, const char *method, const struct cli_param *params,
@@ -131,7 +109,7 @@ static int await_news(struct cli_client *c, uint64_t seen, msgpack_object *r)
 
 int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_object *last)
 {
-    bool explains = !c->own && !c->silent && explain_interrupts(c->operation);
+    bool explains = !c->silent && explain_interrupts(c->operation);
     msgpack_object r = {.type = MSGPACK_OBJECT_NIL};
     char said[CLI_TEXT_MAX] = "";
     int err;
@@ -139,7 +117,7 @@ int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_objec
     *last = r;
     do {
         uint64_t seen = (uint64_t)cli_get_number(&r, "version", 0);
-        err = c->own ? cli_own_wait(c, &r) : await_news(c, seen, &r);
+        err = await_news(c, seen, &r);
         if (err)
             break;
         cancellable = cli_is_true(&r, "cancellable");
@@ -163,20 +141,32 @@ int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_objec
     return CLI_FAILED;
 }
 
+static bool migrates_or_starts(const msgpack_object *located)
+{
+    for (const msgpack_object *g = NULL; cli_each(cli_get(located, "found"), &g);)
+        if (cli_text_is(g, "state", "migrating") || cli_text_is(g, "state", "arriving") ||
+            cli_text_is(g, "state", "starting"))
+            return true;
+    return false;
+}
+
 bool cli_await_guest(const struct cli_client *c, const char *guest)
 {
+    double until = cli_seconds_now() + SETTLE_MOST_S;
     struct cli_client here;
     msgpack_object r;
+    bool waits;
+    int err;
 
     cli_client_init(&here, c->path);
     here.login = c->login;
-    here.silent = here.quiet = true;
-    /* An owner may not begin this operation in the peer. */
-    int err =
-        (c->login ? cli_own_start : cli_begin)(&here, "locate", CLI_PARAM("guest", guest), &r);
-    if (!err)
-        err = cli_await(&here, NULL, NULL, &r);
-    cli_own_free(&here);
+    here.silent = true;
+    do {
+        cli_pause(LOCATE_EVERY_MS); /* a host may refuse a command before its list shows why */
+        err = cli_try(&here, "locate", CLI_PARAM("guest", guest), &r);
+        waits = err ? here.code == VI_EAGAIN || here.code == VI_EFULL : migrates_or_starts(&r);
+    } while (waits && cli_seconds_now() < until);
+
     cli_disconnect(&here);
     return !err;
 }

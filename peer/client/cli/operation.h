@@ -22,15 +22,4 @@ bool cli_await_guest(const struct cli_client *c, const char *guest);
 int cli_ended(const struct cli_client *c, int status);
 bool cli_is_over(const msgpack_object *operation);
 
-/* older_peer.c: the peer hasn't been restarted since an upgrade, and knows no operations. Then the
- * command runs its own. These stand for `retry`, `operation.start` and `operation.wait`. */
-int cli_own_retry(struct cli_client *c, const char *method, const struct cli_param *params,
-                  msgpack_object *result);
-/* After an error. True: one other host has the guest or disk, and gets the further calls. */
-bool cli_own_search(struct cli_client *c);
-int cli_own_start(struct cli_client *c, const char *method, const struct cli_param *params,
-                  msgpack_object *result);
-int cli_own_wait(struct cli_client *c, msgpack_object *operation);
-void cli_own_free(struct cli_client *c);
-
 #endif

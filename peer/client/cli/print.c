@@ -155,12 +155,12 @@ static void format_text(const msgpack_object *v, char *out, size_t cap)
     }
 }
 
-/* Programs compare a state with its released value, so it is reworded only for people. Details may
- * follow it. */
+/* Programs compare a state with its documented value, so it is reworded only for people. Details
+ * may follow it. */
 static void format_state(const msgpack_object *v, char *out, size_t cap)
 {
     static const struct {
-        const char *released, *usual;
+        const char *documented, *usual;
     } words[] = {{"true copy", "primary copy"},
                  {"old copy", "stale copy"},
                  {"go", "switching"},
@@ -169,9 +169,9 @@ static void format_state(const msgpack_object *v, char *out, size_t cap)
 
     format_text(v, state, sizeof state);
     for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
-        size_t len = strlen(words[i].released);
+        size_t len = strlen(words[i].documented);
 
-        if (!strncmp(state, words[i].released, len) && !isalpha((unsigned char)state[len])) {
+        if (!strncmp(state, words[i].documented, len) && !isalpha((unsigned char)state[len])) {
             snprintf(out, cap, "%s%s", words[i].usual, state + len);
             return;
         }

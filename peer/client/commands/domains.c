@@ -148,7 +148,7 @@ static const struct cli_option federate_options[] = {
     CLI_FLAG("card", 'c', card, "Print this domain's card, for the operator of the other domain."),
     CLI_FLAG("by-name", 'y', by_name,
              "The card has the host name of `advertise`, so that it stays right when addresses "
-             "change. No host of the other domain may run the first release of 0.2."),
+             "change."),
     CLI_VALUE(
         "guests", 'G', "N", guests,
         "Take in up to N of its guests. At first it is 0, which only carries their Ethernet."),

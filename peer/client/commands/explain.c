@@ -183,10 +183,6 @@ static void print_guest(const msgpack_object *r)
     printf("%s", cli_length(list) ? "\nDecisions\n" : "\nNothing was decided about it yet.\n");
     for (uint32_t i = 0; i < cli_length(list); i++)
         print_decision(list, i);
-    list = cli_get(r, "obstacles") ? NULL : cli_get(r, "advice"); /* of an older peer */
-    if (cli_length(list))
-        printf("\nTo do\n");
-    lines(list, "  ");
     list = cli_get(r, "hosts");
     if (cli_length(list))
         printf("\nOther hosts\n");

@@ -193,7 +193,7 @@ int setup_import(const struct setup *s, const char *file, const char *passphrase
         return 1;
     memcpy(plain, phrase, sizeof plain);
     err = setup_make_plain(plain) ? backup_open(&b, plain, secret) : VI_EAUTH;
-    if (err == VI_EAUTH) /* the previous release took the line as it was */
+    if (err == VI_EAUTH) /* a file may be sealed with the line as it was typed */
         err = backup_open(&b, phrase, secret);
     sodium_memzero(phrase, sizeof phrase);
     sodium_memzero(plain, sizeof plain);

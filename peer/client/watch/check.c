@@ -32,7 +32,7 @@ static int end(enum check state, const char *line)
 /* Warnings, the critical ones first. */
 static enum check warnings(const msgpack_object *status, char *line)
 {
-    const msgpack_object *found = cli_get(status, "findings"), *old = cli_get(status, "warnings");
+    const msgpack_object *found = cli_get(status, "findings");
     enum check worst = CHECK_OK;
     for (unsigned critical = 2; critical-- > 0;)
         for (uint32_t i = 0; i < cli_length(found); i++) {
@@ -43,10 +43,6 @@ static enum check warnings(const msgpack_object *status, char *line)
                 worst = critical ? CHECK_CRITICAL : CHECK_WARNING;
             add(line, cli_text(f, "what"));
         }
-    for (uint32_t i = 0; !found && i < cli_length(old); i++) { /* a peer of an earlier version */
-        worst = CHECK_WARNING;
-        add(line, cli_text_of(&old->via.array.ptr[i]));
-    }
     return worst;
 }
 

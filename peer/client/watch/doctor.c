@@ -17,7 +17,7 @@
 
 static void read_status(struct doctor_facts *f, const msgpack_object *s)
 {
-    const msgpack_object *found = cli_get(s, "findings"), *old = cli_get(s, "warnings");
+    const msgpack_object *found = cli_get(s, "findings");
     cli_get_text(s, "version", f->running, sizeof f->running);
     for (uint32_t i = 0; i < cli_length(found) && f->n_warnings < DOCTOR_LINES; i++) {
         const msgpack_object *o = &found->via.array.ptr[i];
@@ -28,17 +28,8 @@ static void read_status(struct doctor_facts *f, const msgpack_object *s)
         cli_get_text(o, "remedy", x->remedy, sizeof x->remedy);
         x->critical = cli_is_true(o, "critical");
     }
-    f->outdated = !found;
     f->root_qemus = (unsigned)cli_get_number(s, "root_qemu.guests", 0);
     f->owned_root_qemus = (unsigned)cli_get_number(s, "root_qemu.owned", 0);
-    for (uint32_t i = 0; !found && i < cli_length(old) && f->n_warnings < DOCTOR_LINES; i++) {
-        struct finding *x = &f->warning[f->n_warnings++];
-        const struct advice *other = doctor_advice("other");
-        snprintf(x->check, sizeof x->check, "%s", other->check);
-        snprintf(x->effect, sizeof x->effect, "%s", other->effect);
-        snprintf(x->remedy, sizeof x->remedy, "%s", other->remedy);
-        cli_format_value(&old->via.array.ptr[i], CLI_TEXT, x->what, sizeof x->what);
-    }
 }
 
 static enum answer answer_of(const msgpack_object *map, const char *key)
@@ -48,13 +39,9 @@ static enum answer answer_of(const msgpack_object *map, const char *key)
 
 static void read_member(struct doctor_member *m, const msgpack_object *o)
 {
-    char state[20] = "";
     cli_get_text(o, "host", m->name, sizeof m->name);
-    cli_get_text(o, "state", state, sizeof state);
     cli_get_text(o, "version", m->version, sizeof m->version);
-    m->state = !strcmp(state, "answers")         ? MEMBER_ANSWERS
-               : !strcmp(state, "older version") ? MEMBER_OLD
-                                                 : MEMBER_SILENT;
+    m->answers = cli_text_is(o, "state", "answers");
     m->clock_s = cli_get_number(o, "clock_ahead_s", 0);
     m->mtu = (unsigned)cli_get_number(o, "overlay_mtu", 0);
     m->whole = (unsigned)cli_get_number(o, "packet_bytes", 0);
@@ -116,8 +103,7 @@ static void ask_peer(struct doctor_facts *f, const char *path)
             !cli_call(&c, "protection", NULL, &r))
             read_protection(f, &r);
         if (cli_call(&c, "doctor", NULL, &r))
-            snprintf(f->members_why, sizeof f->members_why,
-                     "the running peer is of an earlier version, or another doctor asks it");
+            snprintf(f->members_why, sizeof f->members_why, "another doctor is asking them");
         else
             read_members(f, &r);
         watch_read_seeds(f, &c);

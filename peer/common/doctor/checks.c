@@ -101,10 +101,7 @@ static void check_peer(const struct doctor_facts *f, struct findings *out)
                        "it with `-s`");
     if (f->peer == PEER_DENIED)
         unchecked(out, "what the running peer warns of: use root, or a member of its group");
-    if (f->outdated)
-        advise(add(out, "peer", "an earlier version of the peer runs than is installed"),
-               "What the new version mends isn't mended yet.", "systemctl restart violin");
-    else if (f->peer == PEER_RUNS && f->running[0] && strcmp(f->running, f->installed) != 0)
+    if (f->peer == PEER_RUNS && f->running[0] && strcmp(f->running, f->installed) != 0)
         advise(add(out, "peer", "the peer that runs is version %s, and %s is installed", f->running,
                    f->installed),
                "What the new version mends isn't mended yet.", "systemctl restart violin");
@@ -321,7 +318,7 @@ static void check_clocks(const struct doctor_facts *f, struct findings *out)
     double most = 0;
     for (unsigned i = 0; i < f->n_members; i++) {
         const struct doctor_member *m = &f->member[i];
-        if (m->state != MEMBER_ANSWERS)
+        if (!m->answers)
             continue;
         answers++;
         if (fabs(m->clock_s) < CLOCK_APART)
@@ -353,7 +350,7 @@ static unsigned tried(const struct doctor_facts *f, bool tcp, struct list *close
     for (unsigned i = 0; i < f->n_members; i++) {
         const struct doctor_member *m = &f->member[i];
         enum answer open = tcp ? m->tcp : m->udp;
-        if (m->state != MEMBER_ANSWERS || open == ANSWER_UNKNOWN)
+        if (!m->answers || open == ANSWER_UNKNOWN)
             continue;
         n++;
         if (open == ANSWER_NO)
@@ -371,7 +368,7 @@ static void check_port(const struct doctor_facts *f, struct findings *out)
     struct list closed[2] = {{.n = 0}, {.n = 0}};
     unsigned n = tried(f, false, &closed[0]) + tried(f, true, &closed[1]), answers = 0;
     for (unsigned i = 0; i < f->n_members; i++)
-        answers += f->member[i].state == MEMBER_ANSWERS;
+        answers += f->member[i].answers;
     if (answers && (f->behind_nat || !n)) {
         unchecked(out,
                   "whether port %ld is open: %s; `violin reachability` shows how others reach "
@@ -404,7 +401,7 @@ static void check_mtu(const struct doctor_facts *f, struct findings *out)
             if (m->whole < least)
                 least = m->whole;
         }
-        if (m->state == MEMBER_ANSWERS && m->mtu && m->mtu != f->overlay_mtu)
+        if (m->answers && m->mtu && m->mtu != f->overlay_mtu)
             list_add(&other, m->name);
     }
     if (narrow.n)
@@ -424,11 +421,11 @@ static void check_members(const struct doctor_facts *f, struct findings *out)
 {
     static const char mixed[] =
         "Guests migrate, but what only one version can do doesn't work between the hosts.";
-    struct list silent = {.n = 0}, old = {.n = 0}, other = {.n = 0};
+    struct list silent = {.n = 0}, other = {.n = 0};
     for (unsigned i = 0; i < f->n_members; i++) {
         const struct doctor_member *m = &f->member[i];
-        if (m->state != MEMBER_ANSWERS)
-            list_add(m->state == MEMBER_OLD ? &old : &silent, m->name);
+        if (!m->answers)
+            list_add(&silent, m->name);
         else if (strcmp(m->version, f->running) != 0)
             list_add(&other, m->name);
     }
@@ -436,11 +433,6 @@ static void check_members(const struct doctor_facts *f, struct findings *out)
         advise(add(out, "versions", "this host runs Violin %s, and %s another version", f->running,
                    list_end(&other)),
                mixed, "Finish the upgrade: install the same version on all hosts.");
-    if (old.n)
-        advise(add(out, "versions", "%s: an earlier version of Violin runs there", list_end(&old)),
-               mixed, "Finish the upgrade: install this version there, too.");
-    if (old.n == f->n_members && old.n)
-        unchecked(out, "whether other members reach this host: their version can't test that");
     if (silent.n)
         unchecked(out, "whether %s can reach this host: no answer in time", list_end(&silent));
     if (f->unasked)

@@ -69,7 +69,7 @@ enum doctor_peer {
 /* What one member has answered. */
 struct doctor_member {
     char name[80];
-    enum { MEMBER_SILENT, MEMBER_OLD, MEMBER_ANSWERS } state; /* OLD: its release can't answer */
+    bool answers;
     char version[32];
     double clock_s; /* its clock minus this host's */
     unsigned mtu;   /* its `overlay-mtu` */
@@ -106,7 +106,6 @@ struct doctor_facts {
     enum doctor_peer peer;
     enum answer in_domain;
     char running[32], installed[32]; /* versions */
-    bool outdated;                   /* the running one has no advice for its warnings */
     char port[300];                  /* why the port can't be opened; "": it can, or is in use */
     long port_number;
     unsigned n_warnings; /* its own warnings, with their advice */

@@ -67,7 +67,7 @@ void doctor_seed_note(enum seed_fault fault, const char *guests, char out[SEED_N
             "network's configuration inside, or restore the address with `violin guest edit "
             "--ignore-seed`",
         [SEED_SETS_UP_AGAIN] =
-            "If an earlier release has cloned this guest, cloud-init has set it up again, which "
+            "If this guest is a clone, cloud-init has set it up again, which "
             "may let removed keys in. "
             "Check authorized_keys, /etc/sudoers.d and passwords, and renew /etc/machine-id"};
 

@@ -6,7 +6,6 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
-#include "peer/base/phrases.h"
 
 static const char *const reason_names[] = {[VI_BY_CODE] = "",
                                            [VI_GUEST_NOT_HERE] = "guest_not_here",
@@ -31,34 +30,6 @@ enum vi_reason vi_reason_named(const char *name)
     return VI_BY_CODE;
 }
 
-enum vi_reason vi_reason_of_words(int code, const char *sentence)
-{
-    static const struct {
-        int code; /* 0: any */
-        const char *phrase;
-        enum vi_reason reason;
-    } first_counts[] = {{0, PHRASE_IN_DOUBT, VI_IN_DOUBT},
-                        {VI_ETIMEDOUT, PHRASE_SILENT, VI_HOST_SILENT},
-                        {VI_ENOTFOUND, PHRASE_MIGRATING_FROM, VI_BY_CODE},
-                        {VI_ENOTFOUND, PHRASE_NO_GUEST, VI_GUEST_NOT_HERE},
-                        {VI_ENOTFOUND, PHRASE_NO_VISITOR, VI_GUEST_NOT_HERE},
-                        {VI_ENOTFOUND, PHRASE_USE_THERE, VI_GUEST_NOT_HERE},
-                        {VI_ESTATE, PHRASE_START_THERE, VI_GUEST_NOT_HERE},
-                        {VI_ENOTFOUND, PHRASE_NO_DISK, VI_DISK_NOT_HERE},
-                        {VI_ENOTFOUND, PHRASE_NO_USER, VI_DISK_NOT_HERE},
-                        {VI_ESTATE, PHRASE_NOT_PRIMARY, VI_DISK_NOT_HERE},
-                        {VI_EINVAL, PHRASE_NONE_ABROAD, VI_NONE_ABROAD},
-                        {VI_ENOTFOUND, PHRASE_RESTORE_LOST, VI_RESTORE_LOST}};
-
-    for (unsigned i = 0; i < ARRAY_SIZE(first_counts); i++) {
-        bool has_its_code = !first_counts[i].code || first_counts[i].code == code;
-
-        if (has_its_code && strstr(sentence, first_counts[i].phrase))
-            return first_counts[i].reason;
-    }
-    return VI_BY_CODE;
-}
-
 /* ---- on its way ---- */
 
 size_t vi_failure_pack(const struct vi_failure *f, char out[VI_FAILURE_PACKED])
@@ -72,16 +43,12 @@ void vi_failure_unpack(struct vi_failure *f, int code, const void *bytes, size_t
 {
     const char *text = len ? bytes : "";
     size_t words = strnlen(text, len);
-    char name[VI_REASON_TEXT];
+    char name[VI_REASON_TEXT] = "";
 
     f->code = code;
     snprintf(f->sentence, sizeof f->sentence, "%.*s", (int)words, text);
-    if (words == len) {
-        f->reason = vi_reason_of_words(code, f->sentence);
-        return;
-    }
-
-    snprintf(name, sizeof name, "%.*s", (int)(len - words - 1), text + words + 1);
+    if (words < len)
+        snprintf(name, sizeof name, "%.*s", (int)(len - words - 1), text + words + 1);
     f->reason = vi_reason_named(name);
 }
 

@@ -32,11 +32,9 @@ struct vi_failure {
 const char *vi_reason_name(enum vi_reason reason);
 /* VI_BY_CODE for a name that this release doesn't know. */
 enum vi_reason vi_reason_named(const char *name);
-/* Only for the error of a release that gives no reason. */
-enum vi_reason vi_reason_of_words(int code, const char *sentence);
 
 /* Between the parts of a peer, and between hosts, a failure travels as its code and these bytes:
- * the sentence, a NUL, and the reason's name. Earlier releases send and read only the sentence. */
+ * the sentence, a NUL, and the reason's name. A sentence alone has no reason. */
 size_t vi_failure_pack(const struct vi_failure *f, char out[VI_FAILURE_PACKED]);
 void vi_failure_unpack(struct vi_failure *f, int code, const void *bytes, size_t len);
 

@@ -7,8 +7,7 @@
 
 #define START_MAX    (3 * VI_MIN)
 #define LOCATE_EVERY (500 * VI_MSEC)
-#define GONE_MAX     VI_MIN /* a boot loader runs before the new domain is there */
-#define MIRROR_MAX   (20 * VI_SEC)
+#define GONE_MAX     VI_MIN        /* a boot loader runs before the new domain is there */
 #define CONFIRM_MAX  (20 * VI_SEC) /* for a standby to learn of a stop */
 #define REMOVE_MAX   (2 * VI_MIN)  /* a protected guest's witnesses are told first */
 
@@ -23,32 +22,6 @@ static bool is_there(struct vi_reader guest)
 {
     return vi_field_is(guest, "state", "running") || vi_field_is(guest, "state", "paused") ||
            vi_field_is(guest, "state", "suspended");
-}
-
-/* ---- waiting until it neither migrates nor starts ---- */
-
-static void on_settling(struct operation *o, const struct operation_answer *a)
-{
-    bool waits = false;
-    if (!op_shows(o, a))
-        return;
-
-    for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);)
-        waits |= vi_field_is(g.item, "state", "migrating") ||
-                 vi_field_is(g.item, "state", "arriving") ||
-                 vi_field_is(g.item, "state", "starting");
-    if (waits && a->now - o->began < START_MAX)
-        op_again(o, LOCATE_EVERY);
-    else
-        op_done(o);
-}
-
-/* The first answer doesn't count: a host may refuse a command before its list shows why. */
-void op_settle(struct operation *o, const struct operation_answer *a)
-{
-    (void)a;
-    op_ask(o, on_settling, "locate", "guest", o->subject);
-    op_again(o, LOCATE_EVERY);
 }
 
 /* ---- start ---- */
@@ -169,8 +142,8 @@ void op_start(struct operation *o, const struct operation_answer *a)
 
 /* ---- stop ---- */
 
-/* On a host of release 0.3, or after a restart of its peer, it may migrate before it is off. If
- * its host has failed, its standby may have started it. */
+/* After a restart of its host's peer, it may migrate before it is off. If its host has failed, its
+ * standby may have started it. */
 static void on_located(struct operation *o, const struct operation_answer *a)
 {
     /* One that is off migrates, too. */
@@ -273,7 +246,7 @@ void op_stop(struct operation *o, const struct operation_answer *a)
 
 static operation_step on_rebooting;
 
-/* Earlier releases send no `boot_id`. */
+/* Xen gives a domain's id away again after its host's boot. */
 static bool is_same_domain(struct vi_reader before, struct vi_reader guest)
 {
     bool has_booted = vi_has_field(before, "boot_id") && vi_has_field(guest, "boot_id") &&
@@ -393,14 +366,13 @@ static void remove_next_disk(struct operation *o)
     op_done(o);
 }
 
-/* The disk of a protected guest is mirrored for some seconds more. A host of release 0.3 says so
- * with the code of a final refusal. */
+/* The disk of a protected guest is mirrored for some seconds more, and its host says to try again.
+ */
 static void on_disk_removed(struct operation *o, const struct operation_answer *a)
 {
     bool is_gone = a->err == VI_ENOTFOUND; /* a restart may have lost the first answer */
-    bool may_be_mirrored = a->err == VI_ESTATE && o->host[0];
 
-    if (!is_gone && !(may_be_mirrored ? op_shows_within(o, a, MIRROR_MAX) : op_shows(o, a)))
+    if (!is_gone && !op_shows(o, a))
         return;
     o->count++;
     remove_next_disk(o);

@@ -78,7 +78,7 @@ bool op_handover_has_ended(struct vi_reader handover);
 /* recall.c */
 operation_step op_recall, op_recover_recall;
 /* guests.c */
-operation_step op_start, op_stop, op_reboot, op_remove, op_settle;
+operation_step op_start, op_stop, op_reboot, op_remove;
 operation_step op_recover_stop, op_recover_removal, op_recover_reboot;
 void op_note_domain(struct operation *o);
 /* The guest has migrated in order to start. */

@@ -21,7 +21,6 @@ static const struct operation_kind kinds[] = {
     {"handover.cancel", "guest", .accepted = op_migration_cancelled,
      .recover = op_recover_migration},
     {"env.move", "name", .accepted = op_env_move, .recover = op_recover_env_move},
-    {"locate", "guest", .accepted = op_settle, .unlisted = true},
     {"guest.start", "guest", .accepted = op_start, .recover = op_recover_migration},
     {"guest.stop", "guest", .accepted = op_stop, .recover = op_recover_stop},
     {"guest.reboot", "guest", .accepted = op_reboot, .recover = op_recover_reboot,

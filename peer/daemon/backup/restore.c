@@ -8,7 +8,6 @@
 
 #include "peer/base/file.h"
 #include "peer/base/log.h"
-#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 
 static void write_interfaces(struct vi_writer *w, const struct manifest *m)
@@ -137,7 +136,8 @@ static struct backup_job *job_of(struct daemon *d, struct rpc_call *call)
         return NULL;
 
     if (!(j = backup_job_find(d, JOB_RESTORES, &stream)))
-        rpc_error_for(call, VI_RESTORE_LOST, VI_ENOTFOUND, "%s " PHRASE_RESTORE_LOST, d->me.name);
+        rpc_error_for(call, VI_RESTORE_LOST, VI_ENOTFOUND,
+                      "%s has given the restore up, or has restarted Violin", d->me.name);
     else if (j->call)
         rpc_error(call, VI_ESTATE, "another call about this restore isn't answered yet");
     else

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/edits/edits.h"
 #include "peer/daemon/envs/locks.h"
@@ -106,7 +105,8 @@ void restore_identify(struct backup_job *j, const char *name, bool replaces)
     bool lacks_first_piece = !j->has_no_command && (!j->len || j->text[0] != '{');
 
     if (err && lacks_first_piece)
-        restore_obstacle(j, err, "%s " PHRASE_RESTORE_LOST ": try again", j->d->me.name);
+        restore_obstacle(j, err, "%s has given the restore up, or has restarted Violin: try again",
+                         j->d->me.name);
     else if (err)
         restore_obstacle(j, err, "%s can't read the backup's description%s", j->d->me.name,
                          err == VI_EVERSION ? ": upgrade its Violin" : "");

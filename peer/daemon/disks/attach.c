@@ -6,7 +6,6 @@
 
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
-#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/common/keeper/edited.h"
@@ -413,14 +412,16 @@ static void detach(struct disk_change *c)
     struct found_guest user;
 
     if (host_find_by_disk(c->d, &c->disk, &user) && found_is_left_to_xl(&user))
-        rpc_error_for(c->call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
-                      PHRASE_NO_USER ": %s is off, and `xl` starts it, so take the "
-                                     "disk out of its file",
-                      user.name);
+        rpc_error_for(
+            c->call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
+            "no guest on this host has that disk: %s is off, and `xl` starts it, so take the "
+            "disk out of its file",
+            user.name);
     else if (!find_user(c) && handover_has_disk(c->d->handovers, &c->disk))
         rpc_error(c->call, VI_ESTATE, "%s is migrating: see `violin handover list`", c->name);
     else if (!find_user(c))
-        rpc_error_for(c->call, VI_DISK_NOT_HERE, VI_ENOTFOUND, PHRASE_NO_USER);
+        rpc_error_for(c->call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
+                      "no guest on this host has that disk");
     else if (!is_admitted(c))
         return;
     else if (!listed && !must_wait(c, NULL) && second_user(c))

@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
-#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/federation/visitors.h"
 
@@ -35,8 +34,8 @@ static int check_state(const struct disk_info *k, char why[WHY])
 
     if (k->record.kind != DISK_TRUE)
         snprintf(why, WHY,
-                 PHRASE_NOT_PRIMARY " %s can grow: `violin disk show %s` says where it is", name,
-                 name);
+                 "only the primary copy of %s can grow: `violin disk show %s` says where it is",
+                 name, name);
     else if (k->hold == DISK_OWN_FAILED)
         snprintf(why, WHY, "%s has failed on this host: wait until its guest has failed over",
                  name);

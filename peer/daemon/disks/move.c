@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 
 #define AGENT_BUSY "the agent can't be asked now: try again in a moment"
@@ -64,7 +63,8 @@ static bool may_move(struct daemon *d, struct rpc_call *call, const struct disk_
     if (k->record.kind != DISK_TRUE)
         return rpc_refuse_for(
             call, VI_DISK_NOT_HERE, VI_ESTATE,
-            PHRASE_NOT_PRIMARY " %s can move: `violin disk show %s` says where it is", name, name);
+            "only the primary copy of %s can move: `violin disk show %s` says where it is", name,
+            name);
     if (k->hold != DISK_FREE)
         return rpc_refuse(call, VI_ESTATE,
                           "%s has a standby copy: use `violin env unprotect` for the move", name);

@@ -8,7 +8,6 @@
 #include <time.h>
 
 #include "peer/base/fail.h"
-#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/standby/standby.h"
@@ -47,8 +46,7 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
                       text, vi_id_format(&namesake->record.id, id));
     else if (!k)
         rpc_error_for(call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
-                      "there is " PHRASE_NO_DISK
-                      "%.64s` on this host: `violin disk list` shows those "
+                      "there is no disk `%.64s` on this host: `violin disk list` shows those "
                       "that are. A guest's are named like GUEST-xvda",
                       text);
     return k;

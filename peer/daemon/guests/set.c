@@ -7,7 +7,6 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
-#include "peer/base/phrases.h"
 #include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/order.h"
 #include "peer/daemon/federation/visitors.h"
@@ -249,8 +248,9 @@ bool guests_may_take_in(struct daemon *d, struct rpc_call *call, const struct me
 {
     const struct hv_guest *g = m->listed;
     if (g && !host_owns(d, &g->uuid)) { /* after a failover, its former domain lingers */
-        rpc_error_for(call, VI_GUEST_NOT_HERE, VI_ENOTFOUND, "%s belongs to %s: " PHRASE_USE_THERE,
-                      m->name, net_member_name(d, &host_owner_find(d, &g->uuid)->host));
+        rpc_error_for(call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+                      "%s belongs to %s: use the command there", m->name,
+                      net_member_name(d, &host_owner_find(d, &g->uuid)->host));
         return false;
     }
     if (g && guest_is_ending(&m->status))

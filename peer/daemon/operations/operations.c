@@ -8,7 +8,6 @@
 
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
-#include "peer/base/phrases.h"
 #include "peer/daemon/core/audit.h"
 
 #define KEPT_FOR        (60 * VI_MIN)
@@ -91,7 +90,7 @@ void operations_call(struct running *r, const struct operation_call *c, rpc_done
     /* Not VI_ENOTFOUND, which would pass for that host's answer. */
     if (c->host[0] && vi_id_parse(&host, c->host) && net_member_by_name(d, NULL, c->host, &host)) {
         if ((call = rpc_call_new(done, r)))
-            rpc_error_for(call, VI_HOST_SILENT, VI_ETIMEDOUT, "%s " PHRASE_SILENT, c->host);
+            rpc_error_for(call, VI_HOST_SILENT, VI_ETIMEDOUT, "%s doesn't answer", c->host);
     } else if (vi_id_equal(&host, &d->me.id)) {
         rpc_run_for(by, e, d, params, len, done, r);
     } else if ((call = rpc_call_new(done, r))) {

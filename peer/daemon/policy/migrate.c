@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/base/phrases.h"
 
 struct ordering {
     struct daemon *d;
@@ -194,7 +193,8 @@ static void on_found(struct places_hosts *v)
                 bool is_there = !strcmp(v->view[i].name, m->to);
 
                 rpc_error_for(m->call, is_there ? VI_BY_CODE : VI_GUEST_NOT_HERE, VI_ENOTFOUND,
-                              is_there ? "%s is on %s already" : "%s is on %s: " PHRASE_USE_THERE,
+                              is_there ? "%s is on %s already"
+                                       : "%s is on %s: use the command there",
                               m->guest, v->view[i].name);
                 return;
             }

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 
 #define MEMBERS_KNOWN VI_MIN       /* after its start, this host knows who is there */
@@ -276,7 +275,7 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
                   doubt_of(&v, doubt));
     else
         rpc_error_for(call, err == VI_ESTATE ? VI_GUEST_NOT_HERE : VI_BY_CODE, err,
-                      "%s belongs to %s" PHRASE_START_THERE
+                      "%s belongs to %s: start it there"
                       ". If that host is gone, `violin status` says "
                       "after %.0f s which host can start it",
                       name, owner, (double)v.entry->lease / VI_SEC);

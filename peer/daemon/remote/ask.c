@@ -7,7 +7,6 @@
 
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
-#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/remote/wire.h"
 #include "peer/daemon/federation/abroad.h"
@@ -49,7 +48,7 @@ static void give_up(struct remote_call *r, int err, const char *what)
                                                   : VI_BY_CODE;
 
     rpc_error_for(r->call, reason, err, "%s %s%s", net_member_name(r->d, &r->host), what,
-                  may_be_done ? "; " PHRASE_IN_DOUBT : "");
+                  may_be_done ? "; the command may have been carried out there" : "");
     end(r);
 }
 
@@ -149,7 +148,7 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
     }
 
     if (err == VI_ETIMEDOUT) {
-        give_up(r, err, PHRASE_SILENT);
+        give_up(r, err, "doesn't answer");
     } else if (err == VI_EUNSUPPORTED) {
         give_up(r, VI_EVERSION, CALL_UNKNOWN);
     } else if (err == VI_EREFUSED) {
@@ -189,7 +188,7 @@ void remote_calls_turn(struct daemon *d, vi_time now)
         if (rpc_is_awaited(r->call) && now - r->heard < SILENCE_MOST + WAIT_MOST)
             ask(r, now);
         else
-            give_up(r, VI_ETIMEDOUT, PHRASE_SILENT);
+            give_up(r, VI_ETIMEDOUT, "doesn't answer");
     }
 }
 

@@ -7,7 +7,6 @@
 
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
-#include "peer/base/phrases.h"
 #include "peer/daemon/envmove/recall.h"
 #include "peer/daemon/federation/abroad.h"
 
@@ -184,7 +183,7 @@ static void on_roster(struct roster *r)
                   e->def.name, e->def.name, e->def.home, e->def.home);
     else
         rpc_error_for(c->call, VI_NONE_ABROAD, VI_EINVAL,
-                      "%s is this domain, and no guest of %s " PHRASE_NONE_ABROAD, e->def.home,
+                      "%s is this domain, and no guest of %s is in another one", e->def.home,
                       e->def.name);
 }
 

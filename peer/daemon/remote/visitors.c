@@ -7,7 +7,6 @@
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
 #include "peer/base/fields.h"
-#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_params.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/envmove/recall.h"
@@ -158,7 +157,7 @@ int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_ques
     vi_field_text(map, rule->subject, text, sizeof text);
     if (!find_subject(d, from, rule->scope, text, &subject))
         return vi_fail(VI_ENOTFOUND, why, cap,
-                       "%s.%s has no `%s" PHRASE_NO_VISITOR
+                       "%s.%s has no `%s` of your domain"
                        ", or several: see `violin guests --all`",
                        d->me.name, d->me.cert.domain, text);
     if (!rewrite(q, map, rule, &subject, from))

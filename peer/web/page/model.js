@@ -276,7 +276,7 @@ function attention(answer, hosts, guests, lost, moves, over) {
   if (suggestions)
     add("info", "Policy", `would make ${many(suggestions, "change")} on ${names(suggest.map((h) => h.name))}, but only observes.`, `\`violin todo\` on ${suggest[0].name}`);
   const silent = [...new Set([...(answer.guests?.silent ?? []), ...(answer.news?.silent ?? [])])].filter((n) => hosts.some((h) => h.name === n && h.alive));
-  if (silent.length) add("info", names(silent), "did not tell everything: busy, just started, or of an earlier version.");
+  if (silent.length) add("info", names(silent), "did not tell everything: busy, just started, or not upgraded yet.");
   const refused = Object.keys(PARTS).filter((part) => !answer[part]).map((part) => PARTS[part]);
   if (refused.length) add("warn", answer.status.host, `did not tell of ${refused.join(", ")}, so this page is incomplete.`);
   if (answer.guests?.unasked) add("info", "This page", `lacks the warnings and the guests' load of ${many(answer.guests.unasked, "further host")}: it asks 64 hosts.`);

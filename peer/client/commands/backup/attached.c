@@ -1,5 +1,5 @@
 /* Shows the command as an operation of this host's peer (peer/daemon/operations/commands.c). The
- * work goes on without that if the peer is of an earlier release, or restarts. */
+ * work goes on without that if the peer restarts. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>

@@ -48,7 +48,6 @@ static int ask(struct restoring *s, const char *method, msgpack_object *r)
     return cli_call(s->c, method, p, r);
 }
 
-/* Hosts of earlier releases refuse a file, and the guest does without it. */
 int restore_send_text(struct cli_client *c, const char *stream, const char *text, bool is_file)
 {
     msgpack_object r;
@@ -57,12 +56,12 @@ int restore_send_text(struct cli_client *c, const char *stream, const char *text
     while (*text && !err) {
         char piece[MANIFEST_PIECE + 1];
         text += snprintf(piece, sizeof piece, "%.*s", MANIFEST_PIECE, text);
-        err = (is_file ? cli_try : cli_call)(
+        err = cli_call(
             c, "guest.restore.part",
             CLI_PARAMS(P_TEXT("stream", stream), P_TEXT("text", piece), P_FLAG("file", is_file)),
             &r);
     }
-    return is_file ? 0 : err;
+    return err;
 }
 
 void restore_read_copy(struct reseed *copy, const msgpack_object *r)

@@ -17,12 +17,8 @@ static void print_networks(const msgpack_object *r, const struct manifest *m, bo
                      cli_get(i, "environment") ? cli_text(i, "environment") : "`outside-bridge`");
     if (list[0])
         printf("Its networks: %s\n", list);
-    else if (m->guest.n_vifs > 1)
-        printf("That host has an older Violin, which may put further network cards into the wrong "
-               "environment.\n");
 
-    if (!cli_is_true(r, "new") ||
-        (cli_get(r, "shares_network") && !cli_is_true(r, "shares_network")))
+    if (!cli_is_true(r, "new") || !cli_is_true(r, "shares_network"))
         return;
     printf("It has a UUID and MAC addresses of its own, but shares a network with %s, and %s.\nFor "
            "a trial, restore it with `--env` into an environment of its own.\n",

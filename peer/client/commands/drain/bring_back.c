@@ -109,7 +109,6 @@ static void bring_back_one(struct homecoming *h, const msgpack_object *guest)
     report(h, name, is, is_late ? "the time of `--timeout` is over" : c.error);
     h->n++;
     h->away += is == STAYS_AWAY;
-    cli_own_free(&c);
     cli_disconnect(&c);
 }
 

@@ -14,7 +14,7 @@ static const struct cli_field guest_fields[] = {{"name", "GUEST", CLI_TEXT},
                                                 {"why", "WHY", CLI_TEXT},
                                                 {NULL, NULL, CLI_TEXT}};
 
-/* Violin hasn't made them, or their host is silent or runs an older release. */
+/* Violin hasn't made them, or their host is silent. */
 static int left_elsewhere(const msgpack_object *job)
 {
     const char *name = cli_text(job, "environment");
@@ -164,7 +164,6 @@ void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add
 {
     bool writable = write_disks(f, out->disks, sizeof out->disks);
     const struct cli_param all[ARRAY_SIZE(out->param)] = {
-        /* a peer of the previous release only makes PVH guests */
         P_TEXT_IF(f->type[0], "type", f->type),
         P_NUMBER_IF(f->priority != ENVFILE_UNSAID, "priority", f->priority),
         P_FLAG("spread", f->spread),
@@ -189,7 +188,6 @@ void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add
         P_TEXT("on_poweroff", f->on_poweroff),
         P_TEXT("on_reboot", f->on_reboot),
         P_TEXT("on_crash", f->on_crash),
-        /* A peer of an earlier release knows none of these. */
         P_TEXT_IF(f->firmware[0], "firmware", f->firmware),
         P_TEXT_IF(f->keys_text[0], "ssh_keys", f->keys_text),
         P_TEXT_IF(f->user_data_text[0], "user_data", f->user_data_text),

@@ -157,7 +157,7 @@ const struct cli_command cli_env_protect_commands[] = {
              "started later are protected, too, unless `--only` is used. A choice of guests stays "
              "until the command makes another. See violin-protection(7).",
      .options = protect_options,
-     .fails = "a guest can't be protected or isn't found, a host is too old for a choice, or "
+     .fails = "a guest can't be protected or isn't found, or "
               "`--wait` has ended before the protection held",
      .ask = do_protect},
     {.name = "env unprotect",

@@ -113,7 +113,6 @@ void cli_print_protection(const msgpack_object *r, unsigned parts)
         cli_table_below(r, "hosts", host_columns);
 }
 
-/* A peer of the previous release doesn't have the method. */
 static const msgpack_object *ask_all(struct cli_client *c)
 {
     fflush(stdout); /* a silent host takes seconds */

@@ -166,13 +166,12 @@ static void show_rounds(void *bar, const msgpack_object *r, const msgpack_object
         cli_bar_show(bar, done, of);
 }
 
-/* A peer of an earlier release doesn't say how many it keeps. */
 static void print_fate(const struct args *a, const msgpack_object *env)
 {
     if (a->wait)
         printf(
             "These points are held until you use `violin guest points GUEST --release POINT`.\n");
-    else if (cli_get(env, "keeps_newest"))
+    else
         printf("These points may be pruned after %.0f further round(s): `--hold` prevents that.\n",
                cli_get_number(env, "keeps_newest", 0));
 }

@@ -41,7 +41,6 @@ static int set_of_guest(const struct cli_client *c, const struct envfile_of_gues
 
     if (!err)
         cli_print_doubts(&r);
-    cli_own_free(&line);
     cli_disconnect(&line);
     return err;
 }

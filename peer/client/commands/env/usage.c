@@ -62,15 +62,16 @@ static bool warn_of_uncounted_vcpus(const msgpack_object *rows, const struct cli
 
     for (const msgpack_object *row = NULL; cli_each(rows, &row);) {
         char names[CLI_TEXT_MAX] = "";
-        if (cli_get(row, "vcpu_hours") && !cli_is_true(row, "vcpu_hours_incomplete"))
+        if (!cli_is_true(row, "vcpu_hours_incomplete"))
             continue;
 
         for (const struct cli_field *f = fields; f->format == CLI_TEXT; f++)
             if (cli_get(row, f->key))
                 vi_text_item(names, sizeof names, ", ", "%s %s", f->key, cli_text(row, f->key));
-        fprintf(stderr,
-                "warning: vCPU hours are incomplete, since earlier releases don't count them: %s\n",
-                names);
+        fprintf(
+            stderr,
+            "warning: vCPU hours are incomplete, since they weren't counted from the start: %s\n",
+            names);
         any = true;
     }
     return any;
@@ -171,7 +172,7 @@ const struct cli_command cli_usage_commands[] = {
      .what = "Show CPU, vCPU, memory and disk hours.",
      .text = "CPU hours are the time that guests have computed. vCPU hours count each vCPU of a "
              "running guest, busy or idle. "
-             "Earlier releases count none, so a warning names each row in which they are too low.\n"
+             "A warning names each row in which they are too low.\n"
              "All hosts are asked, and a warning names each one that is missing. Days begin at "
              "midnight UTC. Without `--since`, all that was ever recorded counts, also of removed "
              "environments, revoked hosts and former partners.",

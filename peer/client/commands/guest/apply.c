@@ -151,16 +151,12 @@ static int create(struct cli_client *line, const struct args *a, struct wanted *
 
 /* ---- a guest that exists ---- */
 
-/* A host of an earlier release only names the settings. */
 static void print_differences(const struct args *a, const char *name, const msgpack_object *r)
 {
     for (const msgpack_object *d = NULL; cli_each(cli_get(r, "differences"), &d);)
         cli_print_difference(name, cli_text(d, "setting"),
                              cli_get(d, "old") ? cli_text(d, "old") : "",
                              cli_get(d, "new") ? cli_text(d, "new") : "", !a->check);
-    for (const msgpack_object *key = NULL;
-         !cli_get(r, "differences") && cli_each(cli_get(r, "changes"), &key);)
-        printf("%s: %s %s\n", name, cli_text_of(key), a->check ? "would change" : "changed");
 
     for (const msgpack_object *k = NULL; cli_each(cli_get(r, "detached"), &k);)
         printf("%s: the disk %s stays on its host with its data\n", name, cli_text(k, "name"));
@@ -215,11 +211,8 @@ static int edit(struct cli_client *line, const struct args *a, struct wanted *w,
     if (err || (err = cli_apply_edit(line, a, &w->config, r)))
         return err;
 
-    bool is_older = !cli_get(r, "changed");
-    bool has_changes = cli_length(cli_get(r, "changes")) || cli_get(r, "needs");
-    out->is_changed = is_older ? has_changes : cli_is_true(r, "changed");
-    out->waits_for_start =
-        is_older ? has_changes && !cli_is_true(r, "off") : cli_is_true(r, "waits_for_start");
+    out->is_changed = cli_is_true(r, "changed");
+    out->waits_for_start = cli_is_true(r, "waits_for_start");
     out->differences = cli_get(r, "differences");
     (void)cli_get_text(r, "host", out->host, sizeof out->host);
 

@@ -90,11 +90,7 @@ static int bring_all(struct bringing *b, const msgpack_object *r)
 
 static bool has_work(const msgpack_object *r)
 {
-    /* `changes`, which is all that an earlier release has, also counts the order of the disks. */
-    bool differs =
-        cli_get(r, "changed") ? cli_is_true(r, "changed") : cli_length(cli_get(r, "changes")) > 0;
-
-    return differs || cli_get(r, "needs") || cli_is_true(r, "new_paths");
+    return cli_is_true(r, "changed") || cli_get(r, "needs") || cli_is_true(r, "new_paths");
 }
 
 bool cli_list_dropped_disks(const msgpack_object *r, char list[CLI_LOSS_MAX])

@@ -139,8 +139,6 @@ static int start(const struct cli_client *c, const struct args *a, const char *n
     cli_client_beside(&line, c, c->other);
     line.quiet = true;
     int err = cli_start_guest(&line, a, name, where, &r);
-    if (err && where == CLI_START_BEST && line.code == VI_EINVAL) /* a peer of an earlier release */
-        err = cli_start_guest(&line, a, name, CLI_START_ANYWHERE, &r);
     if (err)
         cli_fail("%s is created, but doesn't run yet: %s", name, line.error);
     else if (!a->json)

@@ -51,10 +51,9 @@ static void print_changes(const struct args *a, const msgpack_object *r)
                cli_is_true(r, "off") ? cli_text(r, "host") : "its host");
     cli_print_stays(r);
     if (!cli_is_true(r, "off"))
-        printf(
-            "A reboot isn't a start: use `violin guest stop %s`, then `violin guest start %s`.\n"
-            "Until then it can't migrate to another domain, or to a host with an older Violin.\n",
-            name, name);
+        printf("A reboot isn't a start: use `violin guest stop %s`, then `violin guest start %s`.\n"
+               "Until then it can't migrate to another domain.\n",
+               name, name);
 }
 
 static int attach(struct cli_client *c, const struct args *a, const char *disk, const char *guest,
@@ -300,7 +299,7 @@ static int make_disk(struct cli_client *c, const struct args *a, const char *gue
     return err ? err : cli_ended(c, cli_await(c, NULL, NULL, &r));
 }
 
-/* Every release knows `guest.show`, but a standby answers that too, which would end the search. */
+/* A standby answers `guest.show`, too, which would end the search. */
 static int go_to_its_host(struct cli_client *c, const char *guest, msgpack_object *r)
 {
     int err = cli_call(c, "guest.show", CLI_PARAM("guest", guest), r);

@@ -1,46 +1,13 @@
 /* See lock.h. */
 #include "peer/client/commands/guest/lock.h"
 
-#include <string.h>
-
 #include "peer/client/commands/internal.h"
-
-#define FIRST_WITH_LOCKS "0.5"
 
 static void print_lock(const msgpack_object *r)
 {
     cli_print_doubts(r);
     printf("%s is %s\n", cli_text(r, "name"),
            cli_is_true(r, "locked") ? "locked against deletion and rollback" : "unlocked");
-}
-
-static void warn_of_older_hosts(struct cli_client *c)
-{
-    const msgpack_object *members = cli_peek(c, "members", NULL);
-
-    for (const msgpack_object *m = NULL; cli_each(members, &m);) {
-        bool is_older =
-            !cli_get(m, "version") || strverscmp(cli_text(m, "version"), FIRST_WITH_LOCKS) < 0;
-
-        if (is_older && cli_text_is(m, "state", "alive"))
-            fprintf(stderr,
-                    "violin: warning: %s has an older Violin, so the lock doesn't hold for guests "
-                    "there\n",
-                    cli_text(m, "name"));
-    }
-}
-
-static int do_env_lock(struct cli_client *c, struct args *a)
-{
-    msgpack_object r;
-    int err = cli_order(c, a, "env.lock", CLI_PARAM("name", a->arg[0]), &r);
-    if (err)
-        return err;
-
-    if (!a->json)
-        print_lock(&r);
-    warn_of_older_hosts(c);
-    return CLI_OK;
 }
 
 const struct cli_command cli_guest_lock_commands[] = {
@@ -67,7 +34,7 @@ const struct cli_command cli_env_lock_commands[] = {
      .what = "Lock an environment against deletion and rollback.",
      .text = "It can't be removed or made smaller, and each of its present and future guests is "
              "locked as by `violin guest lock`. Its owner can't unlock it.",
-     .ask = do_env_lock},
+     .call = {"env.lock", "name", print_lock}},
     {.name = "env unlock",
      .args = "ENV",
      .what = "Allow an environment's deletion and rollback again.",

@@ -1,5 +1,5 @@
-/* `violin guest show`: what the roster says of a guest, and what its host adds. A host of an
- * earlier release or of another domain adds less. */
+/* `violin guest show`: what the roster says of a guest, and what its host adds. A host of
+ * another domain adds less. */
 #include <string.h>
 
 #include "peer/client/commands/guest/config.h"

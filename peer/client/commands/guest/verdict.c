@@ -265,8 +265,8 @@ static void note_agent(const struct verdict_memory *m, struct guest_verdict *v)
                      "install violin-guest.");
     else if (!strcmp(m->hold_scope, "untold"))
         SAY(note(v),
-            "Its agent is an old one, which stops the whole guest while memory arrives. It doesn't "
-            "report that, disk waits or containers' limits: upgrade violin-guest.");
+            "Its agent doesn't say what it holds back, so it is offered no memory ahead: upgrade "
+            "violin-guest.");
     else if (is_ballooned && !strcmp(m->hold_scope, "nothing"))
         SAY(note(v), "Its agent can hold nothing back, so a sudden job may be killed before memory "
                      "arrives. Holds are switched off, or it lacks cgroup v2.");
@@ -287,9 +287,6 @@ static void note_the_rest(const struct verdict_facts *f, struct guest_verdict *v
         SAY(note(v), "It is migrating, which may slow it down.");
     if (has_traffic && !f->network.watched)
         SAY(note(v), "The load of its host's uplink isn't known: set `uplink-speed` there.");
-    if (f->earlier_release)
-        SAY(note(v), "Its host runs an earlier release, which doesn't tell of holds, recent kills, "
-                     "disk waits, or the limits of containers and bandwidth.");
 }
 
 static void judge_state(const struct verdict_facts *f, struct guest_verdict *v)

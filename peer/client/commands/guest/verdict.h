@@ -15,7 +15,7 @@ struct verdict_facts {
     bool by_uuid;                       /* `guest` is that, which `xl` doesn't take */
     char host_option[2 * VERDICT_NAME]; /* the operator's own, with a blank after it */
     char state[VERDICT_NAME], reason[VERDICT_TEXT];
-    bool measured, can_migrate, earlier_release;
+    bool measured, can_migrate;
 
     struct verdict_memory {
         bool reported, has_agent, thrashes, host_is_short;

@@ -1,5 +1,4 @@
-/* Adds the verdict (verdict.h) to an answer about a guest, and prints it. The command judges, and
- * not the peer, so that a guest on a host of an earlier release has a verdict, too. */
+/* Adds the verdict (verdict.h) to an answer about a guest, and prints it. */
 #include <string.h>
 
 #include "peer/client/commands/guest/verdict.h"
@@ -102,19 +101,6 @@ static void read_conditions(struct verdict_facts *f, const msgpack_object *is)
     READ_TEXT(f->network.datapath_remedy, is, "datapath_remedy");
 }
 
-/* Hosts up to 441c426 have most of the conditions in other answers. */
-static void ask_for_conditions(struct cli_client *c, struct verdict_facts *f, const char *uuid)
-{
-    const msgpack_object *rows = cli_peek(c, "guests", NULL);
-
-    for (const msgpack_object *row = NULL; cli_each(rows, &row);)
-        if (cli_text_is(row, "uuid", uuid))
-            read_row(f, row);
-    read_load(f, cli_get(cli_peek(c, "status", NULL), "load"));
-    f->memory.host_is_short = !strcmp(f->memory.why_no_growth, "this host has no memory left");
-    f->earlier_release = true;
-}
-
 /* ---- the answer ---- */
 
 static void pack_text(msgpack_packer *p, const char *text)
@@ -164,7 +150,6 @@ const msgpack_object *cli_judge_guest(struct cli_client *c, const msgpack_object
     struct guest_verdict verdict;
     msgpack_packer p;
 
-    /* The copy comes first, because `r` lasts only until the next call. */
     msgpack_sbuffer_init(&out->bytes);
     msgpack_unpacked_init(&out->answer);
     msgpack_packer_init(&p, &out->bytes, msgpack_sbuffer_write);
@@ -181,8 +166,6 @@ const msgpack_object *cli_judge_guest(struct cli_client *c, const msgpack_object
     read_numbers(&facts, cli_get(r, "numbers"));
     if (cli_get(r, "conditions"))
         read_conditions(&facts, cli_get(r, "conditions"));
-    else if (facts.measured)
-        ask_for_conditions(c, &facts, cli_text(r, "uuid"));
     verdict_judge(&facts, &verdict);
     pack_verdict(&p, &verdict);
 

@@ -66,9 +66,6 @@ static void print_granted(const msgpack_object *r)
     const msgpack_object *changes = cli_get(r, "changes");
 
     cli_list(r, cli_grant_fields);
-    if (!changes) /* a peer of an earlier release */
-        return;
-
     printf("\n%s\n", cli_length(changes) ? "Changes:" : "Nothing has changed.");
     for (const msgpack_object *change = NULL; cli_each(changes, &change);)
         cli_line(4, "  %s", cli_text_of(change));

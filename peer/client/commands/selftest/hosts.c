@@ -59,7 +59,6 @@ static bool choose(struct selftest *t, unsigned *left_out)
     return t->n_hosts || selftest_fail(t, "no host takes guests: see `violin members`");
 }
 
-/* Earlier releases word this warning otherwise. */
 static bool dom0_has_all(const json_t *status)
 {
     const json_t *warnings = json_object_get(status, "warnings");

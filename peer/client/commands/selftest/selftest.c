@@ -111,12 +111,9 @@ static void release(struct selftest *t)
 static int ask_peer(struct cli_client *c)
 {
     msgpack_object r;
-    int err = cli_try(c, "selftest.list", NULL, &r);
-
-    if (err && c->code == VI_ENOTFOUND)
-        return cli_fail("the running peer is too old for a self-test: restart Violin on this host");
+    int err = cli_call(c, "selftest.list", NULL, &r);
     if (err)
-        return cli_ended(c, err);
+        return err;
 
     for (const msgpack_object *test = NULL; cli_each(&r, &test);)
         if (cli_is_true(test, "over"))

@@ -19,6 +19,7 @@
 #include "peer/base/fields.h"
 #include "peer/base/wire.h"
 #include "peer/client/cli/cli.h"
+#include "peer/common/operation/operation.h"
 #include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
@@ -76,14 +77,93 @@ static inline void note_params(struct vi_reader *r)
     note("}\n");
 }
 
-/* So the command runs each operation itself, and a test sees all of its calls. */
-static inline void knows_no_operations(const char *method, uint64_t id, struct vi_writer *w)
+static inline void response(struct vi_writer *w, uint64_t id)
 {
     vi_write_array(w, 4);
     vi_write_uint(w, 1);
     vi_write_uint(w, id);
-    vi_write_error(w, VI_ENOTFOUND, VI_BY_CODE, method);
     vi_write_nil(w);
+}
+
+/* The server runs an operation as a peer does, but on virtual time. A test sees and answers its
+ * calls. */
+static struct operation running;
+
+static inline void step_operation(void)
+{
+    static uint8_t reply[65536];
+    vi_time now = running.answered + running.rest;
+    char why[VI_SENTENCE];
+    struct vi_reader r;
+    struct vi_writer w;
+    size_t len;
+    const uint8_t *params = operation_params(&running, &running.next, &len);
+
+    vi_reader_init(&r, params, len);
+    note("%s", running.next.method);
+    note_params(&r);
+
+    vi_writer_init(&w, reply, sizeof reply);
+    answer(running.next.method, 0, &w);
+    vi_reader_init(&r, reply, w.len);
+    vi_read_array(&r, 4);
+    vi_read_skip(&r);
+    vi_read_skip(&r);
+    if (vi_read_peek(&r) == VI_WIRE_NIL) {
+        vi_read_skip(&r);
+        operation_answered(&running, now, 0, r.p, (size_t)(r.end - r.p));
+    } else {
+        vi_field_text(r, "message", why, sizeof why);
+        operation_answered(&running, now, (int)vi_field_number(r, "code"), why, strlen(why));
+    }
+}
+
+static inline void start_operation(struct vi_reader call, uint64_t id, struct vi_writer *w)
+{
+    struct vi_reader params = vi_field_map(call, "params"), rest = params;
+    char method[OPERATION_METHOD];
+
+    vi_read_skip(&rest);
+    operation_free(&running);
+    operation_begin(&running, VI_SEC,
+                    operation_kind_of(vi_field_text(call, "method", method, sizeof method)), "",
+                    params.p, (size_t)(rest.p - params.p));
+    running.with_disks = vi_has_field(call, "disks");
+    while (!running.accepted.bytes && !running.over)
+        step_operation();
+
+    if (running.accepted.bytes) {
+        response(w, id);
+        vi_write_encoded(w, running.accepted.bytes, running.accepted.len);
+        return;
+    }
+    vi_write_array(w, 4);
+    vi_write_uint(w, 1);
+    vi_write_uint(w, id);
+    vi_write_error(w, running.err, running.reason, running.why);
+    vi_write_nil(w);
+}
+
+/* False: the method isn't about an operation. */
+static inline bool serve_operation(const char *method, struct vi_reader params, uint64_t id,
+                                   struct vi_writer *w)
+{
+    if (!strcmp(method, "operation.id")) {
+        response(w, id);
+        vi_write_map(w, 0);
+    } else if (!strcmp(method, "operation.start")) {
+        start_operation(params, id, w);
+    } else if (!strcmp(method, "operation.wait")) {
+        if (!running.over)
+            step_operation();
+        response(w, id);
+        vi_open_map(w);
+        operation_write(&running, w, true);
+        vi_close(w);
+    } else {
+        return false;
+    }
+    return true;
 }
 
 static inline void serve(int fd)
@@ -110,19 +190,15 @@ static inline void serve(int fd)
             note("not a request\n");
         id = vi_read_uint(&r, UINT32_MAX);
         vi_read_cstr(&r, method, sizeof method);
-        bool probes = !strcmp(method, "operation.wait");
-        if (probes) {
-            vi_read_skip(&r);
-        } else {
+        vi_writer_init(&w, reply, sizeof reply);
+        if (!serve_operation(method, r, id, &w)) {
             note("%s", method);
             note_params(&r);
+            if (vi_read_end(&r))
+                note("malformed\n");
+            answer(method, id, &w);
         }
-        if (vi_read_end(&r))
-            note("malformed\n");
-        memmove(in, in + used, have - used);
-        have -= used;
-        vi_writer_init(&w, reply, sizeof reply);
-        (probes ? knows_no_operations : answer)(method, id, &w);
+        memmove(in, in + used, have -= used);
         if (w.len == 0)
             return;                              /* hangs up */
         for (size_t at = 0; at < w.len; at += 7) /* in pieces */
@@ -168,6 +244,7 @@ static inline int tear_down(void **unused)
     shutdown(listener, SHUT_RDWR);
     pthread_join(thread, NULL);
     close(listener);
+    operation_free(&running);
     return folder_remove(dir);
 }
 
@@ -230,14 +307,6 @@ static inline void says(const char *where, const char *what)
 }
 
 /* ---- answers ---- */
-
-static inline void response(struct vi_writer *w, uint64_t id)
-{
-    vi_write_array(w, 4);
-    vi_write_uint(w, 1);
-    vi_write_uint(w, id);
-    vi_write_nil(w);
-}
 
 static inline void text(struct vi_writer *w, const char *key, const char *v)
 {

@@ -410,14 +410,14 @@ static void test_advice(void **unused)
     }
 }
 
-/* Options may stand anywhere and be abbreviated, as with f6a4215. */
+/* Options may stand anywhere and be abbreviated. */
 static void test_options(void **unused)
 {
     (void)unused;
     assert_int_equal(run("env --json -s 7 create web", empty), CLI_OK);
     assert_string_equal(asked, "env.create {name web shares 7}\n");
     assert_string_equal(out, "{}\n");
-    assert_int_equal(run("env create --pri=9 web -x", empty), CLI_OK);
+    assert_int_equal(run("env create --prio=9 web -x", empty), CLI_OK);
     assert_string_equal(asked, "env.create {priority 9 name web shares 100 strict 1}\n");
     assert_int_equal(run("drain -x -t 2h", empty), CLI_OK);
     assert_string_equal(asked, "drain {deadline_s 7200 within 1}\n");

@@ -191,18 +191,13 @@ static const char host[] = "{'host': 'south',"
                            " 'guests': [],"
                            " 'why': ['nothing is short']}";
 
-static const char fixed_guest[] =
-    "{'guest': 'web',"
-    " 'environment': 'e',"
-    " 'state': 'running',"
-    " 'advice': ['its disk xvda is this host's alone, so that it can't move']}";
+static const char running_guest[] = "{'guest': 'web', 'environment': 'e', 'state': 'running'}";
 
 static void test_explain(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("explain web", always(fixed_guest)), CLI_OK);
+    assert_int_equal(run("explain web", always(running_guest)), CLI_OK);
     says(out, "web of e, running\n");
-    says(out, "\nTo do\n  its disk xvda is this host's alone, so that it can't move\n");
     assert_int_equal(run("explain web --on south", always(refused_there)), CLI_OK);
     assert_string_equal(asked, "explain {guest web on south}\n");
     says(out,

@@ -228,7 +228,7 @@ static void test_why(void **unused)
     assert_int_equal(json_array_size(json_object_get(j, "members")), 3);
     assert_true(json_is_true(json_object_get(json_object_get(j, "standing"), "aside")));
     json_decref(j);
-    assert_int_equal(run("members --why", empty), CLI_OK); /* of an earlier version, say */
+    assert_int_equal(run("members --why", empty), CLI_OK);
     assert_string_equal(out, "no host was suspected, dead or gone since this peer started\n");
     assert_int_equal(run("members --why --state dead", empty), CLI_OK);
     assert_string_equal(

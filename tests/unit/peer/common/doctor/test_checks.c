@@ -34,7 +34,7 @@ static void sound(void)
     for (unsigned i = 0; i < DOCTOR_MODULES; i++)
         f.modules[i] = ANSWER_YES;
     for (unsigned i = 0; i < 2; i++)
-        f.member[i] = (struct doctor_member){.state = MEMBER_ANSWERS,
+        f.member[i] = (struct doctor_member){.answers = true,
                                              .version = "1.2",
                                              .mtu = 1500,
                                              .whole = 1500,
@@ -142,8 +142,6 @@ static void test_peer(void **unused)
     strcpy(f.member[0].version, "1.1");
     strcpy(f.member[1].version, "1.1");
     one("peer", "version 1.1, and 1.2 is installed", "systemctl restart violin");
-    f.outdated = true;
-    one("peer", "an earlier version of the peer runs", "systemctl restart violin");
     f.peer = PEER_STUCK;
     one("peer", "doesn't answer", "systemctl restart violin");
     f.peer = PEER_SILENT;
@@ -185,11 +183,6 @@ static void test_members(void **unused)
     one("mtu", "`overlay-mtu` is 1500 here", "overlay-mtu");
     strcpy(f.member[1].version, "1.3");
     one("versions", "h3 another version", "upgrade");
-    f.member[1].state = MEMBER_OLD;
-    one("versions", "h3: an earlier version", "upgrade");
-    f.member[0].state = f.member[1].state = MEMBER_OLD;
-    doctor_check(&f, &found);
-    assert_int_equal(found.n_unchecked, 1); /* it says that nobody could try the port */
     sound();
     f.member[0].udp = f.member[0].tcp = f.member[1].udp = f.member[1].tcp = ANSWER_UNKNOWN;
     doctor_check(&f, &found);
@@ -224,7 +217,7 @@ static void test_all_at_once(void **unused)
         fill(f.warning[i].what, sizeof f.warning[i].what);
     }
     for (unsigned i = 0; i < DOCTOR_MEMBERS; i++) {
-        f.member[i].state = MEMBER_ANSWERS;
+        f.member[i].answers = true;
         f.member[i].udp = f.member[i].tcp = ANSWER_NO;
         fill(f.member[i].name, sizeof f.member[i].name);
     }

@@ -1,8 +1,7 @@
-/* A failure keeps its reason between hosts, and only that of an earlier release is guessed. */
+/* A failure keeps its reason between hosts. */
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/base/phrases.h"
 #include "peer/base/rng.h"
 #include "peer/common/failure/failure.h"
 #include "tests/unit/unit.h"
@@ -30,16 +29,15 @@ static void test_each_reason_arrives_with_the_longest_sentence(void **unused)
     }
 }
 
-/* A guest may have any name, and a sentence quotes it. */
-static void test_words_count_only_without_a_reason(void **unused)
+static void test_a_sentence_alone_has_no_reason(void **unused)
 {
-    const struct vi_failure f = {.code = VI_ESTATE, .sentence = "`" PHRASE_IN_DOUBT "` is off"};
-    struct vi_failure released;
+    static const char sentence[] = "host2 doesn't answer";
+    struct vi_failure f;
     (void)unused;
 
-    assert_int_equal(after_its_way(&f).reason, VI_BY_CODE);
-    vi_failure_unpack(&released, f.code, f.sentence, strlen(f.sentence));
-    assert_int_equal(released.reason, VI_IN_DOUBT);
+    vi_failure_unpack(&f, VI_ETIMEDOUT, sentence, strlen(sentence));
+    assert_int_equal(f.reason, VI_BY_CODE);
+    assert_string_equal(f.sentence, sentence);
 }
 
 static void test_a_later_releases_reason_is_ignored(void **unused)
@@ -78,7 +76,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_reason_arrives_with_the_longest_sentence),
-        cmocka_unit_test(test_words_count_only_without_a_reason),
+        cmocka_unit_test(test_a_sentence_alone_has_no_reason),
         cmocka_unit_test(test_a_later_releases_reason_is_ignored),
         cmocka_unit_test(test_what_was_read_can_be_passed_on)};
 

@@ -11,7 +11,6 @@
 
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
-#include "peer/base/phrases.h"
 #include "peer/common/operation/operation.h"
 
 static struct operation o;
@@ -375,9 +374,12 @@ static void restart(bool soon)
     operation_resume(&o, now, soon);
 }
 
-static void lose_answer(int err, const char *why)
+static void lose_answer(int err, enum vi_reason reason)
 {
-    operation_answered(&o, o.answered + o.rest, err, why, strlen(why));
+    const struct vi_failure f = {err, reason, "no"};
+    char packed[VI_FAILURE_PACKED];
+
+    operation_answered(&o, o.answered + o.rest, err, packed, vi_failure_pack(&f, packed));
 }
 
 static void test_order_is_repeated_only_soon(void **unused)
@@ -450,7 +452,7 @@ static void test_nothing_is_done_twice(void **unused)
     has_ended(0, 1, 2);
 
     begin("guest.snapshot");
-    lose_answer(VI_EIO, PHRASE_IN_DOUBT);
+    lose_answer(VI_EIO, VI_IN_DOUBT);
     answer("guest.show", "{}");
     answer("guest.snapshots", "{'snapshots': [{'name': 'old', 'age_s': 2}]}");
     assert_true(o.next.is_order);
@@ -582,7 +584,7 @@ static void test_silent_host_is_awaited(void **unused)
     begin("guest.stop");
     strcpy(o.host, "host2");
     for (answer("guest.stop", "{}"); !o.over;)
-        lose_answer(VI_ETIMEDOUT, PHRASE_SILENT);
+        lose_answer(VI_ETIMEDOUT, VI_HOST_SILENT);
     has_ended(VI_ETIMEDOUT, 60, 61);
 }
 
@@ -593,7 +595,7 @@ static void test_stop_looks_elsewhere_after_an_outage(void **unused)
     begin("guest.stop");
     strcpy(o.host, "host2");
     answer("guest.stop", "{'uuid': 'u'}");
-    lose_answer(VI_ETIMEDOUT, PHRASE_SILENT);
+    lose_answer(VI_ETIMEDOUT, VI_HOST_SILENT);
     answer("guest.show", "{'state': 'off', 'uuid': 'u'}");
     answer("locate", "{'found': [{'state': 'running', 'host': 'host3'}]}");
     assert_true(o.over);
@@ -633,7 +635,7 @@ static void test_damaged_records(void **unused)
         operation_resume(&o, VI_SEC, true);
         for (unsigned calls = 0; !o.over; calls++) {
             assert_true(calls < 10);
-            lose_answer(VI_ENOTFOUND, "no");
+            lose_answer(VI_ENOTFOUND, VI_BY_CODE);
         }
         taken++;
     }
