@@ -12,6 +12,7 @@ tree=$build/deb/tree
 version=$(sed -n 's/.*VIOLIN_VERSION "\(.*\)"/\1/p' "$root/peer/base/version.h")
 date=$(date -R)
 from="Built from the source of version $version."
+before_release=
 if git -C "$root" rev-parse HEAD >/dev/null 2>&1; then
     if [ "$(git -C "$root" rev-parse --is-shallow-repository)" = true ]; then
         echo "This clone lacks the history, from which the package's version is made: git fetch --unshallow" >&2
@@ -19,6 +20,7 @@ if git -C "$root" rev-parse HEAD >/dev/null 2>&1; then
     fi
     commit=$(git -C "$root" rev-parse --short=7 HEAD)
     version=$version+git$(git -C "$root" rev-list --count HEAD).$commit
+    before_release=$(git -C "$root" rev-list 9381db3b^..0b65f928^ | cut -c1-7 | paste -s -d' ') # see violin.preinst
     date=$(git -C "$root" log -1 --format=%cD)
     from="Built from commit $commit."
     if [ -n "$(git -C "$root" status --porcelain --untracked-files=no)" ]; then # each such build may differ
@@ -33,7 +35,7 @@ rm -rf "$tree"
 mkdir -p "$tree"
 cp -r "$here" "$tree/debian"
 rm "$tree/debian/build.sh"
-sed -i "s/@XEN@/$xen/g; s/@BUILD@/$needs/" "$tree"/debian/control "$tree"/debian/violin.preinst
+sed -i "s/@XEN@/$xen/g; s/@BUILD@/$needs/; s/@BEFORE_RELEASE@/$before_release/" "$tree"/debian/control "$tree"/debian/violin.preinst
 cat >"$tree/debian/changelog" <<END
 violin ($version) unstable; urgency=medium
 

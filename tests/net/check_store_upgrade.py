@@ -8,9 +8,9 @@ import subprocess
 from pathlib import Path
 
 from harness import main, test
-from lab import Lab, wait_for
+from lab import ROOT, Lab, run, wait_for
 from mortal import guests_of, kill, running_on
-from releases import RELEASED, release_offers, upgrade
+from releases import HOST_BY_HOST, RELEASED, release_offers, upgrade
 from sshd import make_key
 
 KEPT, MOVED, GUEST = 30, 33, 36  # enum store_kind
@@ -56,6 +56,37 @@ def the_release_keeps_guests():
         h1.order(*f"env grant up --owner ada --ssh-key {make_key(lab, 'ada')}.pub --max-guests 2".split())
 
 
+def package_says(violin):
+    """What the package's first script refuses on host1, where this is the installed program."""
+    Path(lab.dir, "violin").write_text(f"#!/bin/sh\n{violin}\n")
+    Path(lab.dir, "violin").chmod(0o755)
+    script = Path(ROOT, "deploy/debian/violin.preinst").read_text()
+    script = script.replace("/sys/hypervisor", lab.dir).replace("@BEFORE_RELEASE@", "1a2b3c4 5d6e7f8")
+    done = run("sh", "-c", script, "preinst", "upgrade", check=False,
+               env={**os.environ, "PATH": lab.dir + ":" + os.environ["PATH"]})
+    assert done.returncode == bool(done.stderr), done
+    return done.stderr
+
+
+@test
+def the_package_refuses_beside_an_older_host():
+    """while that is alive; a build from before the latest release counts as older"""
+    installed = f'{RELEASED} -c {h1.conf} "$@"'
+    said = package_says(installed)
+    if HOST_BY_HOST:
+        assert not said, said
+        for version, is_refused in ("0.6.0+5d6e7f8", True), ("0.6.0+0b65f92", False), ("0.10.0+9999999", False):
+            said = package_says(f"""{installed} | sed 's/"0.6.0"/"{version}"/g'""")
+            assert (f"host2 ({version})" in said) == bool(said) == is_refused, said
+    else:
+        assert "host2 (" in said and "host1" not in said and "systemctl stop violin" in said, said
+
+    h2.stop()
+    wait_for("a stopped host doesn't count", lambda: not package_says(installed))
+    h1.stop()
+    assert not package_says(installed)
+
+
 def fail_during_the_conversion():
     """Nothing is converted then."""
     before = stored()
@@ -70,8 +101,6 @@ def fail_during_the_conversion():
 @test
 def the_host_starts_its_guests():
     """after a power cut, which interrupts the conversion if there is one"""
-    for h in lab.hosts:
-        h.stop()
     before = stored()
     if before[0] == 1:
         fail_during_the_conversion()
