@@ -254,26 +254,18 @@ static void get_word(struct gossip_cur *c, struct gossip_read_item *it)
     it->cert = gossip_get(c, it->cert_len);
 }
 
-static void get_prefix(struct gossip_cur *c, uint8_t out[GOSSIP_PREFIX], bool whole_id)
-{
-    get_into(c, out, GOSSIP_PREFIX);
-    if (whole_id)
-        gossip_get(c, VI_ID_SIZE - GOSSIP_PREFIX);
-}
-
 static void get_accusation(struct gossip_cur *c, struct gossip_read_item *it)
 {
     struct gossip_accusation *a = &it->ac;
-    bool whole_ids = it->kind == GOSSIP_ACCUSE_LONG || it->kind == GOSSIP_DEATH_LONG;
 
-    a->death = it->kind == GOSSIP_DEATH || it->kind == GOSSIP_DEATH_LONG;
-    get_prefix(c, a->id, whole_ids);
-    a->incarnation = whole_ids ? gossip_get_u64(c) : gossip_get_leb(c);
+    a->death = it->kind == GOSSIP_DEATH;
+    get_into(c, a->id, GOSSIP_PREFIX);
+    a->incarnation = gossip_get_leb(c);
     a->n = gossip_get_u8(c);
     if (a->n < 1 || a->n > GOSSIP_ACCUSERS)
         c->bad = true;
     for (unsigned i = 0; i < a->n && !c->bad; i++)
-        get_prefix(c, a->accusers[i], whole_ids);
+        get_into(c, a->accusers[i], GOSSIP_PREFIX);
 }
 
 bool gossip_get_item(struct gossip_cur *c, struct gossip_read_item *it)
@@ -287,7 +279,7 @@ bool gossip_get_item(struct gossip_cur *c, struct gossip_read_item *it)
     it->kind = (enum gossip_item)kind;
     if (kind == GOSSIP_WORD || kind == GOSSIP_FULL)
         get_word(c, it);
-    else if (kind >= GOSSIP_ACCUSE_LONG && kind <= GOSSIP_DEATH)
+    else if (kind == GOSSIP_ACCUSE || kind == GOSSIP_DEATH)
         get_accusation(c, it);
     else
         c->bad = true;

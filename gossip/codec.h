@@ -28,17 +28,7 @@ enum gossip_type {
     GOSSIP_WANT
 };
 
-/* The _LONG items contain whole ids, as releases before 0.2 wrote them. They are still read, so
- * that a domain can be upgraded host by host. Those releases skip our short items, and detect
- * failures by their own probes. */
-enum gossip_item {
-    GOSSIP_WORD = 1,
-    GOSSIP_FULL,
-    GOSSIP_ACCUSE_LONG,
-    GOSSIP_DEATH_LONG,
-    GOSSIP_ACCUSE,
-    GOSSIP_DEATH
-};
+enum gossip_item { GOSSIP_WORD = 1, GOSSIP_FULL, GOSSIP_ACCUSE = 5, GOSSIP_DEATH };
 
 struct gossip_out {
     uint8_t *p;

@@ -10,8 +10,7 @@
  * The digest names the newest, and a slice of all that moves on each time.
  * The other side sends those that it has newer, and asks (WANT) for those that it lacks. A member
  * that receives an old record was cut off or is new. So it asks several members a second for
- * slices, until it has lacked nothing for a while. It does this with an empty WANT, which older
- * releases ignore.
+ * slices, until it has lacked nothing for a while. It does this with an empty WANT.
  *
  * A digest that contains everything says so. Then the other side adds what is missing in it, and
  * nothing is sent before. */
@@ -251,15 +250,11 @@ static bool values_add(struct values *v, uint32_t i)
     return true;
 }
 
-/* Adds the extras, which leave `reserve` datagrams unused, and sends the last datagram. */
-static void values_finish(struct values *v, unsigned reserve)
+/* Adds the extras, and sends the last datagram. */
+static void values_finish(struct values *v)
 {
-    unsigned kept = v->left < reserve ? v->left : reserve;
-
-    v->left -= kept;
     for (unsigned k = 0; k < v->n_extras && values_put(v, v->extras[k]); k++)
         ;
-    v->left += kept;
     values_flush(v);
 }
 
@@ -273,7 +268,7 @@ void gossip_send_own_records(struct gossip *g, uint32_t to)
          i = g->store.e[i].next)
         if (vi_id_equal(&g->store.e[i].origin, self) && !values_add(&v, i))
             break;
-    values_finish(&v, 0);
+    values_finish(&v);
 }
 
 /* Its author may fail before the next exchange, after a command has reported the change as made. */
@@ -442,7 +437,7 @@ void gossip_on_digest(struct gossip *g, uint32_t from, struct gossip_cur *c)
     }
     if (complete)
         add_missing(&v, &entries, n);
-    values_finish(&v, 0);
+    values_finish(&v);
     if (w.n)
         send_want(g, from, &w);
 }
@@ -461,7 +456,7 @@ void gossip_on_want(struct gossip *g, uint32_t from, struct gossip_cur *c)
         if (i != GOSSIP_NONE)
             (void)values_add(&v, i);
     }
-    values_finish(&v, WANTED / 2);
+    values_finish(&v);
     g->store.wanted = v.left;
     if (!c->bad && !n && g->store.slices) {
         g->store.slices--;

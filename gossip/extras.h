@@ -1,7 +1,6 @@
-/* Extras are records of one kind that a member can do without, and that earlier releases refuse.
- * Those ask for them again after every digest, so extras must never crowd other records out:
+/* Extras are records of one kind that a member can do without. They never crowd other records out:
  *
- * - They are sent last, and get at most half of the datagrams that are sent on request.
+ * - They are sent last.
  * - `max_per_origin` counts them by themselves, so neither sort takes the places of the other. */
 #ifndef GOSSIP_EXTRAS_H
 #define GOSSIP_EXTRAS_H

@@ -22,7 +22,7 @@
 
 #define GOSSIP_WIRE          1 /* the version that is sent, in the first byte of every datagram */
 #define GOSSIP_WIRE_OLDEST   1 /* the oldest version that is understood */
-#define GOSSIP_DATAGRAM_MAX  1200  /* bytes that are accepted, as the previous release sends them */
+#define GOSSIP_DATAGRAM_MAX  1200  /* bytes that are accepted */
 #define GOSSIP_DATAGRAM_FITS 1150  /* bytes that are sent: they fit any path */
 #define GOSSIP_NAME_MAX      32    /* bytes without NUL */
 #define GOSSIP_MEMBERS_MAX   12000 /* of a domain, with the dead */
@@ -363,10 +363,11 @@ bool gossip_record_get(const struct gossip *g, uint8_t kind, const struct vi_id 
     X(rx_malformed)                                                                                \
     X(rx_version)                                                                                  \
     X(rx_unknown)                                                                                  \
-    X(rx_forged) X(rx_stale) X(probes) X(probes_failed) X(indirect) X(relays) X(relays_full)       \
-        X(suspected) X(refuted) X(died) X(self_accused) X(aside) X(guard_lag) X(guard_silence)     \
-            X(syncs) X(syncs_different) X(records_refused) X(records_full) X(members_full)         \
-                X(seeds_full) X(sends_dropped) X(no_memory)
+    X(rx_forged)                                                                                   \
+    X(rx_stale) X(probes) X(probes_failed) X(indirect) X(relays) X(relays_full) X(suspected)       \
+        X(refuted) X(died) X(self_accused) X(aside) X(guard_lag) X(guard_silence) X(syncs)         \
+            X(syncs_different) X(records_refused) X(records_full) X(members_full) X(seeds_full)    \
+                X(sends_dropped) X(no_memory)
 struct gossip_counters {
 #define X(name) uint64_t name;
     GOSSIP_COUNTERS(X)

@@ -4,9 +4,8 @@
  *   0, its version as a text      usually
  *   length, address               while another machine runs with its keys: peer/daemon/net/twins.c
  *
- * Release 0.2 says no version, and takes a copy's address only if nothing follows it. So a member
- * says only one of the two. A statement travels when it changes, so the version causes no steady
- * traffic. */
+ * A member says only one of the two. A statement travels when it changes, so the version causes no
+ * steady traffic. */
 #ifndef GOSSIP_MEMBER_META_H
 #define GOSSIP_MEMBER_META_H
 

@@ -33,7 +33,7 @@ static void measure_span(struct guest_waits *w, vi_time now, uint64_t span_ms,
 
 void guest_waits_measure(struct guest_waits *w, vi_time now, uint64_t ms, const struct pressure *is)
 {
-    bool both_count = is->hold_scope != HOLD_UNTOLD && w->was.hold_scope != HOLD_UNTOLD;
+    bool both_count = is->known && w->was.known;
 
     if (!both_count || ms < w->was_ms)
         w->measured = false;

@@ -169,14 +169,8 @@ check-freeze: need-disk-faults $(BUILD)/violin-report
 
 # Debian's xenstore and `block` script, in user-mode Linux.
 .PHONY: check-xenstore
-FIRST_FREEZER = $(if $(call released,bab61bb),$(abspath $(BUILD))/released/bab61bb/agent/violin-report)
-$(abspath $(BUILD))/released/%/agent/violin-report:
-	$(Q)mkdir -p $(@D)/source
-	$(Q)git archive $* | tar x -C $(@D)/source
-	+$(Q)$(MAKE) -C $(@D)/source BUILD=$(@D) WERROR= $@
 check-xenstore: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/tests/xenstore_probe $(BUILD)/violin-report
-	$(Q)$(if $(FIRST_FREEZER),$(MAKE) $(FIRST_FREEZER))
-	$(Q)SUITE=xenstore RELEASED_AGENT=$(FIRST_FREEZER) PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 xenstore "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+	$(Q)SUITE=xenstore PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 xenstore "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
 # The steps of a handover on shared storage with real NFS, LVM, multipath and DRBD, in user-mode Linux.
 .PHONY: check-shared

@@ -200,7 +200,7 @@ static const struct codec description_codec = CODEC(hv_description, HV_DESCRIPTI
     F_UINT(hv_description, on_reboot, HV_ACT_PRESERVE),
     F_UINT(hv_description, on_crash, HV_ACT_PRESERVE),
     F_BYTES(hv_description, cpu_features),
-    F_OPTIONAL( /* a release that would lose one of these refuses the guest */
+    F_OPTIONAL(
         F_BOOL(hv_description, kept),
         F_OPTIONAL( /* these two are 0 but between a host's agent and its peer */
             F_UINT(hv_description, boot_kb, KB_MAX),

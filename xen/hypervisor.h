@@ -114,7 +114,7 @@ struct hv_report {
     /* changes with every report; the reader judges by its own clock how old the report is */
     uint64_t sequence;
     uint64_t total_kb, available_kb, swap_used_kb;
-    uint64_t steal_ms;        /* over all vcpus, cumulative */
+    uint64_t steal_ms;        /* a report needs this word, but nothing uses it */
     struct pressure pressure; /* if it is known, `sequence` is the guest's clock in ms */
     bool urgent;  /* it was sent before its time, because the use of memory has changed */
     bool hotplug; /* the guest would use memory beyond the maximum that it booted with */
@@ -225,20 +225,18 @@ struct hv_description {
     struct hv_disk disks[HV_DISKS_MAX];
     enum hv_action on_poweroff, on_reboot, on_crash;
     /* Either hv_offer_hash() of the destination's offer, if the source has found that the guest can
-     * run there. Or a hash of the source's own CPU, which the previous release compares with its
-     * own. */
+     * run there. Or a hash of the source's own CPU, which the destination compares with its own. */
     uint8_t cpu_features[32];
     /* Violin made the guest from an image. The host that owns the guest keeps this description,
      * and starts the guest again with it after the host has rebooted. */
     bool kept;
     /* Settings that the fields above don't have and that aren't the hypervisor's defaults: one
      * NAME=VALUE a line, each ended by a newline. The hypervisors of the two hosts know what they
-     * mean (xen/libxl/options.h). The previous release refuses a description that has any. Lines
+     * mean (xen/libxl/options.h). Lines
      * that begin with ~ are sent beside the description, because a host may do without them. */
     char options[HV_OPTIONS_MAX];
-    /* The next two aren't part of the encoded description that hosts exchange, because the
-     * previous release refuses a description that has them. A handover sends them in a message
-     * of their own. 0: not known. */
+    /* The next two aren't part of the encoded description that hosts exchange. A handover sends
+     * them in a message of their own. 0: not known. */
     uint64_t boot_kb; /* memory that the guest was configured with, and gets after a reboot */
     /* balloon target once the guest runs at the destination, if it isn't target_kb */
     uint64_t wanted_kb;
@@ -267,15 +265,14 @@ void hv_options_drop_passwords(char options[HV_OPTIONS_MAX]);
 void hv_options_next_generation(char options[HV_OPTIONS_MAX], const struct vi_id *occasion);
 /* Adds lines to `options`. False: they aren't valid, or there is no room. */
 bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines);
-/* The line of a guest with interfaces in several environments. It tells the hypervisor nothing. The
- * previous release refuses such a guest, because it would connect only the first interface. */
+/* The line of a guest with interfaces in several environments. It tells the hypervisor nothing. */
 #define HV_OPTION_ENVIRONMENTS "vif=several"
 /* The line of a migrating guest whose next start differs (peer/common/keeper/edited.h). It tells
- * the hypervisor nothing. Earlier releases refuse such a guest, and so can't lose its edit. */
+ * the hypervisor nothing. */
 #define HV_OPTION_EDIT "edit="
 /* The line with a guest's description before its edit (peer/common/keeper/started.h). */
 #define HV_OPTION_STARTED "~started="
-/* The line that brings a migrating guest's own_kb to `restore`. Earlier releases send none. */
+/* The line that brings a migrating guest's own_kb to `restore`. */
 #define HV_OPTION_OWN_KB "~own_kb="
 /* The number in the first line that begins with `name`; 0: there is none, or it is above `most`. */
 uint64_t hv_options_number(const char *options, const char *name, uint64_t most);

@@ -1,7 +1,5 @@
 /* The host's offer of memory to a guest's agent, as it stands in the guest's xenstore node
- * data/violin-limit: `KB` or `KB until_ms=N`. Pure.
- *
- * Agents up to 441c426 read only the first number, and hosts up to then write no more. */
+ * data/violin-limit: `KB` or `KB until_ms=N`. Pure. */
 #ifndef XEN_OFFER_H
 #define XEN_OFFER_H
 

@@ -9,7 +9,6 @@ void offer_keeper_inherit(struct offer_keeper *k, const char *text, size_t len)
 {
     k->node = memory_offer_parse(text, len);
     k->orphaned = k->node.kb || k->node.expires;
-    k->is_old_agent = k->node.kb == OFFER_TOKEN_KB || !k->node.expires; /* until it reports */
 }
 
 void offer_keeper_set(struct offer_keeper *k, uint64_t kb)
@@ -66,11 +65,9 @@ void offer_keeper_report(struct offer_keeper *k, vi_time now, const struct hv_re
     bool has_aged = until_ms >= k->node.until_ms + RENEW_AFTER_MS;
     bool clock_began_anew = until_ms < k->node.until_ms; /* after a kexec */
 
-    k->is_old_agent = report->pressure.hold_scope == HOLD_UNTOLD;
     k->holds_cgroups = report->pressure.hold_scope == HOLD_CGROUPS;
     k->report_ms = report->sequence;
-    if (k->node.kb && !k->is_old_agent && (has_aged || clock_began_anew) &&
-        now >= k->renews_after) {
+    if (k->node.kb && (has_aged || clock_began_anew) && now >= k->renews_after) {
         k->renews = true;
         k->renews_after = now + OFFER_RENEWAL_GAP;
     }
@@ -87,8 +84,7 @@ static struct memory_offer present_offer(const struct offer_keeper *k)
     if (k->kb && can_deliver)
         return (struct memory_offer){
             .kb = k->kb, .expires = true, .until_ms = k->report_ms + OFFER_LEASE_MS};
-    return (struct memory_offer){.kb = may_return && k->is_old_agent ? OFFER_TOKEN_KB : 0,
-                                 .expires = may_return};
+    return (struct memory_offer){.expires = may_return};
 }
 
 bool offer_keeper_step(struct offer_keeper *k)

@@ -1,8 +1,7 @@
 /* The host's side of one guest's offer (offer.h): when its node is written, renewed and withdrawn.
  * Pure. The owner tells it what has happened, and then calls offer_keeper_step().
  *
- * Agents up to 441c426 don't let an offer expire, so it is also withdrawn in words whenever the
- * host can't deliver. */
+ * An offer expires by itself, but is also withdrawn at once whenever the host can't deliver. */
 #ifndef XEN_OFFER_KEEPER_H
 #define XEN_OFFER_KEEPER_H
 
@@ -14,9 +13,6 @@
 #define OFFER_RENEWAL_GAP VI_SEC
 /* A new peer that makes no offer for so long doesn't balloon the guest. */
 #define OFFER_ORPHAN_LASTS (30 * VI_SEC)
-/* A withdrawn offer for an agent up to 441c426. At 0 it would also end its overcommit, without
- * which running programs may fail to fork. This much ends only its holds. */
-#define OFFER_TOKEN_KB 1
 
 /* It begins with all zeros, which stands for a guest without the node. */
 struct offer_keeper {
@@ -31,7 +27,7 @@ struct offer_keeper {
     vi_time leaving_until; /* 0: no migration is announced */
 
     uint64_t report_ms; /* `seq` of the latest report */
-    bool is_old_agent, holds_cgroups;
+    bool holds_cgroups;
     bool renews;
     vi_time renews_after;
 };

@@ -9,7 +9,7 @@
  *               failed N                  at any step, also if the guest has thawed by itself
  *
  * The guest's note is a third node, with the number of the latest request that has failed, or 0,
- * and why it has. Agents of earlier releases have no note, and don't know `prepare`. */
+ * and why it has. */
 #ifndef XEN_QUIESCE_H
 #define XEN_QUIESCE_H
 

@@ -20,7 +20,7 @@ struct line {
 
 /* Every report has the first words. It tells the pressure if it also has all up to the second. */
 #define REQUIRED 6
-#define PRESSURE 16
+#define PRESSURE 17
 #define AT(m)    offsetof(struct line, m)
 
 static const struct {
@@ -44,9 +44,9 @@ static const struct {
     {"swap_in_kb", COUNT_MAX, AT(r.pressure.swap_in_kb)},
     {"stall_ms", COUNT_MAX, AT(r.pressure.stall_ms)},
     {"kills", COUNT_MAX, AT(r.pressure.kills)},
+    {"hold_scope", UINT8_MAX, AT(r.pressure.hold_scope)},
     {"urgent", 1, AT(urgent)},
     {"hotplug", 1, AT(hotplug)},
-    {"hold_scope", UINT8_MAX, AT(r.pressure.hold_scope)},
     {"holds", UINT32_MAX, AT(r.pressure.holds)},
     {"held_ms", COUNT_MAX, AT(r.pressure.held_ms)},
     {"capped_kb", COUNT_MAX, AT(r.pressure.capped_kb)},

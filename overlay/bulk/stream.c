@@ -15,8 +15,8 @@
  * connection takes what is there, and few bytes have to move when the rest of a record comes. */
 #define IN_MAX (4 * RECORD_MAX)
 
-/* A stream has no use for the index in a hello. The released versions say 1, and ignore it. */
-#define INDEX_KNOWS_FORMS 2
+/* A stream has no session index, so its hello always has this one. */
+#define HELLO_INDEX 2
 
 enum { REC_PURPOSE = 1, REC_DATA, REC_END, REC_NOTE, REC_PACKED_PURPOSE, REC_RESUMABLE_PURPOSE };
 static const uint8_t purpose_records[] = {[STREAM_PLAIN] = REC_PURPOSE,
@@ -227,7 +227,7 @@ static int hand_write(struct stream *s)
                              .newest = MESH_WIRE,
                              .ciphers = s->ciphers,
                              .queues = 1,
-                             .index = INDEX_KNOWS_FORMS,
+                             .index = HELLO_INDEX,
                              .cert = &s->cfg->cert};
     uint8_t hello[HAND_MAX], msg[HAND_MAX];
     size_t n;
@@ -268,8 +268,6 @@ static int hand_read(struct stream *s, const uint8_t *msg, size_t len)
         err = VI_EAUTH;
     if (err)
         return err;
-    if (h.index < INDEX_KNOWS_FORMS)
-        s->form = STREAM_PLAIN;
     s->cipher = mesh_cipher_choose(s->ciphers, h.ciphers);
     return s->ciphers & 1U << s->cipher ? 0 : VI_EPROTO;
 }

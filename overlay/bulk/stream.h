@@ -24,7 +24,7 @@
 
 struct stream;
 
-/* What the records carry. The released versions know only the first. */
+/* What the records carry. */
 enum stream_form {
     STREAM_PLAIN,    /* the initiator's bytes */
     STREAM_PACKED,   /* messages in both directions (overlay/pack/), and notes */

@@ -239,15 +239,14 @@ static bool deliver(struct worker *w, const struct switch_env_table *t, struct h
     return to && !to->local ? deliver_there(w, t, to->peer, f) : deliver_here(w, t, f);
 }
 
-/* A released host would lose them, so it gets them only when the guest runs there. */
+/* May the frames go to the guest's next host, which holds them in turn? */
 static bool may_follow(struct worker *w, const struct switch_env_table *t, const struct hold *h)
 {
     const struct switch_mac *to = switch_table_find(t, h->mac);
     if (h->state != DATAPATH_LEAVES || !to || to->local || t->number[to->peer] == 0)
         return false;
 
-    const struct route *r = route_to(w->keyring, &t->peers[to->peer], w->now);
-    return r && r->s->keys.extended;
+    return route_to(w->keyring, &t->peers[to->peer], w->now) != NULL;
 }
 
 /* What has come meanwhile isn't paced, or a fast sender would keep the hold from ending. */

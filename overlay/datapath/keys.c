@@ -42,7 +42,7 @@ const struct route *route_to(const struct keyring *k, const struct vi_id *peer, 
 
 uint32_t route_ports(const struct route *r)
 {
-    if (!r->s->keys.extended || r->addr.family == MESH_VIA)
+    if (r->addr.family == MESH_VIA)
         return 0;
     return atomic_load_explicit(&r->s->path->ports, memory_order_relaxed);
 }

@@ -208,7 +208,7 @@ static vi_time probe_ports(struct worker *w, const struct route *r)
     struct path *p = r->s->path;
     unsigned port;
     uint32_t id;
-    if (!r->s->keys.extended || r->addr.family == MESH_VIA)
+    if (r->addr.family == MESH_VIA)
         return VI_NEVER;
 
     spread_used(&p->spread, atomic_exchange(&p->used_ports, 0));

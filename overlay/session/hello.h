@@ -5,9 +5,8 @@
 
 #include "overlay/session/mesh.h"
 
-/* In `ciphers`: see mesh_keys.extended. Released hosts refuse a further field, but ignore a cipher
- * that they don't know. */
-#define HELLO_EXTENDED (1U << 6)
+/* Every hello has this bit in `ciphers`. It stands for no cipher. */
+#define HELLO_MARK (1U << 6)
 
 struct mesh_hello {
     uint64_t counter;        /* set by the initiator */

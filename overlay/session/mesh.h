@@ -111,9 +111,6 @@ struct mesh_keys {
     uint64_t generation;
     enum noise_cipher cipher;
     uint16_t tx_queues, rx_queues; /* number of our queues and of the peer's, queue 0 included */
-    /* The peer's data path accepts packets from further source ports, and holds the frames of a
-     * guest that migrates to it. Those up to release 0.5 do neither. */
-    bool extended;
     /* the peer is known to have this session too, so packets may be sent with it */
     bool send;
     bool withdrawn; /* forget this session; only peer, local and generation are valid then */
@@ -397,18 +394,17 @@ bool mesh_behind_nat(const struct mesh *m);
     X(rx_mac1)                                                                                     \
     X(rx_cookie_asked)                                                                             \
     X(rx_cookie_bad)                                                                               \
-    X(rx_source_limit) X(rx_handshake_bad) X(rx_cert_bad) X(rx_cert_expired) X(rx_refused)         \
-        X(rx_stale_init) X(rx_simultaneous) X(rx_response_unknown) X(rx_unknown_index)             \
-            X(rx_too_old_session) X(rx_replay) X(rx_auth) X(rx_channel) X(rx_hint_bad)             \
-                X(rx_wrong_peer) X(rx_no_token) X(rx_to_self) X(init_computed)                     \
-                    X(response_computed) X(tx_queue_full) X(tx_gave_up) X(tx_session_spent)        \
-                        X(peers_full) X(admissions_full) X(effects_full) X(no_memory)              \
-                            X(handshakes_started) X(handshakes_done) X(rekeys) X(roamed)           \
-                                X(hints_sent) X(hints_heeded) X(control_tx) X(control_rx)          \
-                                    X(relay_tx) X(relay_rx) X(relay_tx_lost) X(relayed)            \
-                                        X(relayed_bytes) X(relay_refused) X(relay_limited)         \
-                                            X(relay_full) X(probes_sent) X(probes_answered)        \
-                                                X(paths_lost) X(paths_direct)
+    X(rx_source_limit)                                                                             \
+    X(rx_handshake_bad) X(rx_cert_bad) X(rx_cert_expired) X(rx_refused) X(rx_stale_init)           \
+        X(rx_simultaneous) X(rx_response_unknown) X(rx_unknown_index) X(rx_too_old_session)        \
+            X(rx_replay) X(rx_auth) X(rx_channel) X(rx_hint_bad) X(rx_wrong_peer) X(rx_no_token)   \
+                X(rx_to_self) X(init_computed) X(response_computed) X(tx_queue_full) X(tx_gave_up) \
+                    X(tx_session_spent) X(peers_full) X(admissions_full) X(effects_full)           \
+                        X(no_memory) X(handshakes_started) X(handshakes_done) X(rekeys) X(roamed)  \
+                            X(hints_sent) X(hints_heeded) X(control_tx) X(control_rx) X(relay_tx)  \
+                                X(relay_rx) X(relay_tx_lost) X(relayed) X(relayed_bytes)           \
+                                    X(relay_refused) X(relay_limited) X(relay_full) X(probes_sent) \
+                                        X(probes_answered) X(paths_lost) X(paths_direct)
 struct mesh_counters {
 #define X(name) uint64_t name;
     MESH_COUNTERS(X)

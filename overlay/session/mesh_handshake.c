@@ -37,7 +37,7 @@ int mesh_init_build(struct mesh *m, struct mesh_half *h, int kind, enum noise_ci
     uint64_t wall = (uint64_t)(now + m->cfg.wall_minus_now);
     struct mesh_hello say = {.oldest = MESH_WIRE_OLDEST,
                              .newest = MESH_WIRE,
-                             .ciphers = m->cfg.ciphers | HELLO_EXTENDED,
+                             .ciphers = m->cfg.ciphers | HELLO_MARK,
                              .queues = m->cfg.queues,
                              .index = h->local,
                              .cert = kind == MESH_KIND_MEMBER ? &m->cfg.cert : NULL};
@@ -229,7 +229,7 @@ int mesh_response_build(struct mesh *m, struct noise_handshake *hs, int kind, ui
     uint8_t hello[MESH_HELLO_MAX], key[32];
     struct mesh_hello say = {.oldest = MESH_WIRE,
                              .newest = MESH_WIRE,
-                             .ciphers = 1U << c | HELLO_EXTENDED,
+                             .ciphers = 1U << c | HELLO_MARK,
                              .queues = m->cfg.queues,
                              .index = local,
                              .err = err,
@@ -300,7 +300,6 @@ static void respond(struct mesh *m, vi_time now, const struct mesh_addr *from, s
     if (!s)
         goto fail;
     s->counter = hello->counter;
-    s->extended = hello->ciphers & HELLO_EXTENDED;
     mesh_session_drop(m, p, &p->next);
     p->next = s;
     p->next_cert = *c;
@@ -439,7 +438,6 @@ static void establish(struct mesh *m, vi_time now, const struct mesh_addr *from,
     s = mesh_session_new(m, hs, p->half.local, hello->index, cipher, hello->queues, from, now);
     if (!s)
         return;
-    s->extended = hello->ciphers & HELLO_EXTENDED;
     p->half.local = 0; /* the index belongs to the session now */
     mesh_half_end(m, &p->half);
     mesh_session_drop(m, p, &p->prev);

@@ -130,7 +130,6 @@ struct mesh_session {
     bool initiator, confirmed, told; /* told: the data path has this session's keys */
     enum noise_cipher cipher;
     uint16_t rx_queues;
-    bool extended; /* see mesh_keys */
     vi_time born, confirm_at;
     unsigned confirms;
     uint64_t tx_next, data_sent;

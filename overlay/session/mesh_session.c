@@ -51,7 +51,6 @@ void mesh_say_keys(struct mesh *m, struct mesh_peer *p, struct mesh_session *s)
                                   .cipher = s->cipher,
                                   .tx_queues = m->cfg.queues,
                                   .rx_queues = s->rx_queues,
-                                  .extended = s->extended,
                                   .send = s->confirmed,
                                   .born = s->born,
                                   .addr = p->addr};

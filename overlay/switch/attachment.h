@@ -30,8 +30,7 @@
 #define ATTACH_CLAIM  (500 * VI_MSEC)
 #define ATTACH_HOLD   (10 * VI_SEC)
 
-/* The same frame also proves that two hosts have one LAN (peer/daemon/ethernet/proof.c). Hosts of
- * earlier releases read only the first kind. */
+/* The same frame also proves that two hosts have one LAN (peer/daemon/ethernet/proof.c). */
 enum attach_kind { ATTACH_BEACON, ATTACH_QUESTION, ATTACH_ANSWER };
 
 struct attach_beacon {

@@ -1,7 +1,7 @@
 /* MAC addresses that no host states: stations of an attached LAN, and bridges inside guests.
  *
  * LEARNED goes out with each statement, and at the next tick when an address is new. It says
- * which addresses are no longer there, and hosts of the release before know nothing else. Who heard
+ * which addresses are no longer there. Who heard
  * an address last is said by sightings.c. */
 #include <string.h>
 

@@ -3,7 +3,6 @@
  *
  * A host that hears an address which another one has told takes it over with the next turn, and
  * says so at once. The greatest turn counts, so a late message can't bring back what was before.
- * Hosts of the release before ignore SEEN. They go by LEARNED, which learned.c describes.
  *
  * When a guest leaves, addresses behind it leave with it, and nothing says which these are. So all
  * that were heard behind the TAP are in doubt for a moment. Those that aren't heard again are

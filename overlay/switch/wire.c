@@ -9,7 +9,7 @@
 static const struct codec message_codec = CODEC(switch_message, CODEC_UNBOUNDED, F_TUPLE(
     F_RANGE(switch_message, kind, SWITCH_MSG_STATEMENT, SWITCH_MSG_SEEN),
     F_BYTES(switch_message, env),
-    IN(MSG(STATEMENT), /* another release may have more environments */
+    IN(MSG(STATEMENT), /* a later release may have more environments */
         F_RANGE(switch_message, number, 1, UINT16_MAX)),
     IN(MSG(STATEMENT) | MSG(ACK) | MSG(ADDRESSES) | MSG(PINNED) | MSG(LEARNED),
         F_ANY(switch_message, counter)),

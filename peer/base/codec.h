@@ -11,8 +11,8 @@
  * when reading. What a message means is checked by its decoder, afterwards.
  *
  * The rule for unknown fields: a reader refuses them, unless the tuple ends with F_LATER. So a
- * field that older hosts must not overlook is added as F_OPTIONAL: they understand every message
- * without it, and refuse the others. Fields are only ever added at the end. Pure. */
+ * field that no host may overlook is added as F_OPTIONAL: those that lack it understand every
+ * message without it, and refuse the others. Fields are only ever added at the end. Pure. */
 #ifndef PEER_BASE_CODEC_H
 #define PEER_BASE_CODEC_H
 

@@ -8,8 +8,7 @@
 
 /* What an agent holds back while memory arrives. The numbers are in its reports. */
 enum hold_scope {
-    HOLD_UNTOLD, /* an agent up to 441c426: it stops the whole guest, and doesn't count that */
-    HOLD_NOTHING,
+    HOLD_NOTHING = 1,
     HOLD_CGROUPS, /* those that grow */
     HOLD_GUEST,
 };
@@ -28,7 +27,7 @@ struct pressure {
     uint64_t stall_ms; /* in which some task waited for memory */
     uint64_t kills;    /* by the OOM killer */
 
-    /* Agents up to 441c426 tell none of these. The counters may begin anew with the agent. */
+    /* These counters may begin anew with the agent. */
     uint64_t hold_scope;     /* enum hold_scope */
     uint64_t holds, held_ms; /* how often it has held programs back, and for how long */
     /* Refaults and swap-ins of cgroups at their own limit. A larger guest wouldn't lessen them, so

@@ -237,7 +237,7 @@ enum envmove_effect_kind {
     ENVMOVE_FX_PERSIST, /* write the record with the key `id`; answer with PERSISTED */
     ENVMOVE_FX_FORGET,  /* remove the record with the key `id` */
     /* Migrate `guest` to `peer`; answer with MOVED. `shift`: it makes room within the domain.
-     * `ordered`: the move began with ENVMOVE_EV_START, or a released version began it. */
+     * `ordered`: the move began with ENVMOVE_EV_START. */
     ENVMOVE_FX_MOVE,
     /* A guest of env will come here, so prepare to take part in env (on), or it won't come any
      * more. */

@@ -142,7 +142,7 @@ struct envmove_moving { /* one guest of a move */
 struct envmove_places {
     struct vi_id env, domain, lead;
     /* Counts how often places were assigned. In a ROOM it is the speed of the slowest of them
-     * instead, which released leads ignore and released rooms leave 0. */
+     * instead. */
     unsigned version;
     unsigned n;
     struct envmove_moving g[ENVMOVE_GUESTS];

@@ -149,7 +149,9 @@ static const struct codec seen_fields = CODEC(envmove_seen, CODEC_UNBOUNDED,
         F_UINT(envmove_seen, guest[0].kb, KB_MAX),
         F_UINT(envmove_seen, guest[0].size_kb, KB_MAX),
         F_PARTS(envmove_seen, guest[0].pct, 100, 0, PCT_MAX),
-        F_FLAGS(3, F_BOOL(envmove_seen, guest[0].movable), F_BOOL(envmove_seen, guest[0].running))));
+        F_FLAGS(3,
+            F_BOOL(envmove_seen, guest[0].movable),
+            F_BOOL(envmove_seen, guest[0].running))));
 
 /* The first guest that is `edited` carries its host's `edited_name`. */
 struct further {

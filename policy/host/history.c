@@ -1,8 +1,7 @@
 /* Keeps the hosts that a guest has left, and hands its history to its next host. See history.h.
  *
  * Demand is in hundredths of a percent of a CPU, and the host that was left last comes first. Times
- * are ages, so clocks needn't agree. The history is no part of the handover's offer, because the
- * previous release refuses an offer with more fields. */
+ * are ages, so clocks needn't agree. */
 #include "policy/host/history.h"
 
 #include <math.h>

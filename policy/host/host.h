@@ -196,7 +196,7 @@ struct policy_snapshot {
 
 /* A host's network and disk load (policy/host/io.c). */
 struct policy_io {
-    bool known; /* false: not measured yet, or a host of the previous release */
+    bool known; /* false: not measured yet */
     bool saturated[IO_KINDS];
     double used[IO_KINDS]; /* the part of the capacity, 0 … 1 */
     double uplink_bytes_s; /* 0: not known, so the uplink never counts as used */
@@ -219,7 +219,7 @@ struct policy_load {
     double lasting_pct; /* the mean that is expected of its guests' demand */
     double spread_pct;  /* the standard deviation that is expected of it */
     /* What guests get of its CPU, and its time stamp counter, as the owner encodes them
-     * (xen/cpu.h). The policy only passes them on. 0: not known, as of the previous release. */
+     * (xen/cpu.h). The policy only passes them on. 0: not known. */
     uint64_t cpu, tsc;
     uint32_t cores; /* 0: not known */
     uint32_t speed; /* of each CPU, in MHz; 0: not known, so it counts as equal to any other */

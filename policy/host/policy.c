@@ -580,13 +580,11 @@ const struct codec policy_needs_codec = CODEC(policy_needs, CODEC_UNBOUNDED, F_T
     F_CONST(1),
     F_UINT(policy_needs, kb, (uint64_t)1 << 40),
     F_PARTS(policy_needs, pct, 100, 0, 1000000000),
-    /* Released hosts refuse this, so they only get guests that fit. */
     F_OPTIONAL(F_BOOL(policy_needs, crowds))));
 
 const struct codec policy_room_codec = CODEC(policy_room, CODEC_UNBOUNDED, F_TUPLE(
     F_FLAGS(1, F_BOOL(policy_room, fits)),
     F_VIEW(policy_room, summary, len, POLICY_SUMMARY),
-    /* Hosts that don't know a third field take this for no answer, which is a no, too. */
     F_OPTIONAL_IF(policy_room, has_why, F_TEXT(policy_room, why))));
 /* clang-format on */
 

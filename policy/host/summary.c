@@ -1,7 +1,6 @@
 /* A host's summary: at most 64 bytes. It comes from other hosts, so it may be hostile.
  *
- * The previous release has ten fields, only knows the first two flags, and ignores further fields.
- * It doesn't use the entitlements of others, so their field has the host's forecast instead
+ * Nobody uses the entitlements of others, so their field has the host's forecast instead
  * (policy/host/forecast.c) if the flag LASTING is set. The spread is in the upper half of the
  * flags.
  */
@@ -12,7 +11,7 @@
 #include "policy/host/host.h"
 
 enum { OBSERVES = 1, DRAINING = 2, LASTING = 4, PACKS = 8, SPREAD_SHIFT = 4 };
-/* The field `more`. Earlier releases ignore its upper bits. */
+/* The field `more`. */
 enum { PAUSED = 1, DRAINED = 2, CORES_SHIFT = 2, CORES_MASK = (1 << 14) - 1 };
 enum { SPEED_SHIFT = 16, DORMANT_SHIFT = 24, BYTE_MOST = 255 };
 #define CPU_SPEED_LEAST 32.0 /* MHz, on a logarithmic scale */

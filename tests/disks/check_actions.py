@@ -57,7 +57,7 @@ def main(build, *chosen):
         names = chosen or re.findall(r"^@test\ndef (\w+)", f.read(), re.M)
     env = [f"PROBE={build}/tests/action_probe", f"AGENT={build}/violin-report"]
     if SUITE == "xenstore_cases":
-        env += ["XEN_TOOLS=" + xen_tools(build), "RELEASED_AGENT=" + os.environ.get("RELEASED_AGENT", "")]
+        env += ["XEN_TOOLS=" + xen_tools(build)]
 
     def play(number, name):
         case = shlex.join(["env", *env, sys.executable, "-B", CASES, name])

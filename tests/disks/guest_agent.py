@@ -20,7 +20,7 @@ def relay(read: Callable[[int], bytes], write: Callable[[bytes], object]) -> Non
 
 
 @contextlib.contextmanager
-def guest_agent(*words: str, program: str = os.environ["AGENT"]) -> Iterator[subprocess.Popen]:
+def guest_agent(*words: str) -> Iterator[subprocess.Popen]:
     if not os.path.exists("/dev/xen"):
         subprocess.run("mkdir /dev/pts /dev/xen; mount -t devpts pts /dev/pts", shell=True, check=True)
     terminal, device = pty.openpty()
@@ -33,7 +33,7 @@ def guest_agent(*words: str, program: str = os.environ["AGENT"]) -> Iterator[sub
         answers = store.recv, functools.partial(os.write, terminal)
         for ends in requests, answers:
             threading.Thread(target=relay, args=ends, daemon=True).start()
-        with subprocess.Popen([program, *words]) as agent:
+        with subprocess.Popen([os.environ["AGENT"], *words]) as agent:
             try:
                 yield agent
             finally:

@@ -191,7 +191,7 @@ def serves_the_guests_agent(program):
     ask = host_of_a_guest()
     with guest_agent("--freeze"):
         wait_for("it is ready", lambda: node("violin-frozen") == "ready 0")
-        freezes(ask, 2)  # as a released host asks
+        freezes(ask, 2)  # a host may skip the preparation
         assert ask("prepare 3") == "done" and not is_frozen()
         freezes(ask, 3)
 
@@ -217,19 +217,6 @@ def oxenstored_serves_the_guests_agent():
 @test
 def xenstored_serves_the_guests_agent():
     serves_the_guests_agent("xenstored")
-
-
-@test
-def a_released_agent_freezes():
-    """it isn't asked to prepare. A clone without the history has only today's agent, whose note is removed then"""
-    start_store()
-    ask, released = host_of_a_guest(), os.environ["RELEASED_AGENT"]
-    with guest_agent("--freeze", program=released or os.environ["AGENT"]):
-        wait_for("it is ready", lambda: node("violin-frozen") == "ready 0")
-        if not released:
-            sh(f"xenstore-rm {DATA}/violin-freeze-note")
-        assert ask("prepare 2") == "unsupported" and not node("violin-freeze")
-        freezes(ask, 2)
 
 
 if __name__ == "__main__":

@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     offer_keeper_inherit(&keeper, (const char *)data, size);
     (void)offer_keeper_step(&keeper);
     /* No peer has made an offer, so whatever the guest wrote is withdrawn. */
-    if (keeper.node.kb > (keeper.is_old_agent ? OFFER_TOKEN_KB : 0))
+    if (keeper.node.kb)
         __builtin_trap();
     return 0;
 }

@@ -3,7 +3,7 @@
 import json
 import tarfile
 
-from frozen_site import both_freeze, waits_for_hooks
+from frozen_site import waits_for_hooks
 from harness import main, test
 from lab import Lab
 
@@ -43,12 +43,6 @@ def only_a_freeze_that_has_held_counts():
 @test
 def none_freezes_before_all_hooks_have_ended():
     waits_for_hooks(h1, h1, h1)
-
-
-@test
-def a_released_agent_freezes_without_preparing():
-    h1.sim("load shop-2 freezes=at-once")
-    both_freeze(h1, "mixed")
 
 
 @test

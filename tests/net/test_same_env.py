@@ -101,7 +101,7 @@ def name_means_the_same_everywhere():
 
 
 @test
-def more_than_the_release_before_knew():
+def more_than_one_list_has():
     """a domain may have more than 64 environments; guests of the last one reach each other"""
     for n in range(65):
         h1.violin("env", "create", f"customer{n}")

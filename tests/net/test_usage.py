@@ -74,7 +74,7 @@ def both_hosts_record_who_opened_a_console():
                 "method": method, "result": "accepted"}
         assert audit(h1, method) == [{**same, "target": "host2"}], audit(h1, method)
         assert audit(h2, method, "env:db") == [{**same, "environment": "db"}], audit(h2, method)
-    assert "host1 orders `guest.reboot` here" in h2.violin("events").stdout  # as release 0.3 said it
+    assert "host1 orders `guest.reboot` here" in h2.violin("events").stdout
     assert audit(h1, "env.make") and "sesame" not in json.dumps(h1.json("history")) and not audit(h1, "history")
 
 

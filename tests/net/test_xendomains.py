@@ -136,7 +136,7 @@ def last_resort():
     violins(GUESTS[2], GUESTS[4])
     host("running", "inactive")
     assert seen() == ["Domain-0", "own"]
-    host("stopping", stop="")  # the unit of the release before, which an operator has copied to /etc
+    host("stopping", stop="")  # a unit without that command, which an operator has put into /etc
     assert "web-1" in seen()
     host("stopping", "inactive")
     assert "web-1" in seen()

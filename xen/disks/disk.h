@@ -40,10 +40,10 @@ enum disk_command {
     DISK_DISCONNECT,
     DISK_FLUSH,
     /* Violin's own. It is the first request if the disk's sectors don't have 512 bytes, and
-     * `length` is their size. A host that can't keep the size doesn't know it, and ends the copy.
+     * `length` is their size. A host that can't keep the size ends the copy.
      */
     DISK_SECTOR_SIZE = 0x5601,
-    /* These two are only for a host that has DISK_KNOWS_BLOCKS. The first makes a range zeros. The
+    /* Of these two, the first makes a range zeros. The
      * second names a region, and is followed by the hashes of its blocks. Its answer has a bit for
      * each block that is equal there, the lowest for the first. */
     DISK_ZEROS,
@@ -56,10 +56,9 @@ enum disk_command {
 /* Violin's own, on a flush: the copy has everything, so it may be read from now on. A standby
  * notes the token, which names the hold that begins. */
 #define DISK_FLAG_WHOLE 0x8000
-/* Violin's own, on a flush: it asks what the other host knows, instead. An earlier release flushes,
- * and so answers 0. */
+/* Violin's own, on a flush: it asks what the other host knows, instead. */
 #define DISK_FLAG_HELLO   0x4000
-#define DISK_KNOWS_BLOCKS 0x1
+#define DISK_KNOWS_BLOCKS 0x1 /* every answer has this bit */
 /* A standby has one more block behind its disk, since the kernel can only read and write. If a
  * write there begins with 1, it syncs before it answers that and any later write. 0 ends that. */
 #define DISK_KNOWS_SWITCH 0x2

@@ -195,7 +195,6 @@ struct disks_ops {
     int (*point)(struct disks *s, const struct point_order *order, const struct disk_set *set,
                  int fd, disks_progress *progress, hv_done *done, void *arg);
     int (*points)(struct disks *s, disks_points_done *done, void *arg);
-    /* An earlier release answers the next three with VI_EUNSUPPORTED. */
     int (*points_of)(struct disks *s, const struct vi_id *replica, disks_points_done *done,
                      void *arg);
     int (*write_note)(struct disks *s, const struct point_note *note, hv_done *done, void *arg);

@@ -1,6 +1,6 @@
 /* The hashes by which two hosts compare their copies of a disk.
  *
- * Without a key they are BLAKE2b, which all releases know. With one they are GMAC, which is several
+ * Without a key they are BLAKE2b. With one they are GMAC, which is several
  * times as fast. Two contents get the same GMAC only by a chance of 2^-117, unless they were chosen
  * by somebody who knows the key or some hashes. So each copy has a key of its own, and only the two
  * agents see it and the hashes. */

@@ -34,7 +34,7 @@ unsigned disk_properties_of_target(const char *target, const char *status);
 int disk_properties_refuse(unsigned lost, const char *place, char *why, size_t cap);
 
 /* A wish (store/home.h) begins with "+HHNN " in hexadecimal unless its demand is empty, or with
- * "+HHNNSS " if it has snapshots. Earlier releases can't read such a one. read returns the rest of
+ * "+HHNNSS " if it has snapshots. read returns the rest of
  * the wish; d may be NULL. write replaces the demand, and drops the rest if there is no space for
  * both. */
 const char *disk_demand_read(const char *wish, struct disk_demand *d);

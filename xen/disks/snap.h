@@ -24,7 +24,7 @@ struct disk_snap {
 };
 
 /* A base is a snapshot of Violin's own that a receiver has as a restore point. Its `guest` is that
- * host. Earlier releases take it for a common snapshot. */
+ * host. */
 #define SNAP_FOR_RECEIVER UINT32_MAX /* its `guests` */
 #define SNAP_BASES        6          /* of one disk */
 

@@ -116,10 +116,10 @@ uint32_t backend_cpu_tsc(struct backend *lx, uint32_t domid)
                : 0;
 }
 
-/* ---- the previous release ----
- * It hashes the vendor and the first words of the host's own features, and wants equal hashes. */
+/* ---- guests that the source couldn't compare with an offer, such as PV guests ----
+ * They come only from an equal CPU: one with the same hash of its vendor and its first features. */
 
-static void old_hash(const uint32_t cap[8], const uint32_t masked[8], uint8_t out[32])
+static void hash_features(const uint32_t cap[8], const uint32_t masked[8], uint8_t out[32])
 {
     uint32_t words[12] = {0};
     unsigned max = 0;
@@ -129,7 +129,7 @@ static void old_hash(const uint32_t cap[8], const uint32_t masked[8], uint8_t ou
     crypto_generichash(out, 32, (const uint8_t *)words, sizeof words, NULL, 0);
 }
 
-static void old_hashes(struct backend *lx, const libxl_physinfo *p)
+static void hash_own_cpu(struct backend *lx, const libxl_physinfo *p)
 {
     static const uint32_t none[8];
     /* What Xen 4.17 leaves out, because it doesn't know it: SDBG, address masks, XFD, and WAITPKG,
@@ -137,8 +137,8 @@ static void old_hashes(struct backend *lx, const libxl_physinfo *p)
      * come with another hash, and have none of these features. */
     static const uint32_t later[8] = {[1] = 0x800, [3] = 0x40000000, [4] = 0x10, [6] = 0xc1012020};
 
-    old_hash(p->hw_cap, none, lx->cpu_features);
-    old_hash(p->hw_cap, lx->xen > XEN_4_17 ? later : none, lx->cpu_features_417);
+    hash_features(p->hw_cap, none, lx->cpu_features);
+    hash_features(p->hw_cap, lx->xen > XEN_4_17 ? later : none, lx->cpu_features_417);
 }
 
 bool backend_cpu_suits(const struct backend *lx, const uint8_t features[32])
@@ -177,7 +177,7 @@ void backend_cpu_host(struct backend *lx, const libxl_physinfo *p)
     o->most.xen = o->fresh.xen = lx->xen;
     n = hv_offer_encode(o, bytes, sizeof bytes);
     hv_offer_hash(bytes, n > 0 ? (size_t)n : 0, lx->offer_hash);
-    old_hashes(lx, p);
+    hash_own_cpu(lx, p);
     lx->tsc = (struct hv_tsc){.khz = p->cpu_khz,
                               .steady = o->most.words[7] & INVARIANT_TSC,
                               .scales = lx->xc && scales_tsc(lx)};

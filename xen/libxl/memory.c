@@ -184,8 +184,8 @@ uint64_t backend_memory_boot(struct backend *lx, const struct backend_dom *dom)
 
     if (backend_memory_kept(lx, &dom->uuid, &m))
         return m.boot_kb;
-    /* A guest without a note comes from a release that kept none. If Violin received or started it,
-     * its memory may have been reduced already. */
+    /* If Violin has received or started a guest without a note, its memory may have been reduced
+     * already. */
     return dom->mark == BACKEND_UNMARKED ? configured_kb(lx, dom->domid) : 0;
 }
 

@@ -48,7 +48,7 @@ void backend_refresh_then(struct backend_op *op, backend_step *then)
 
 /* ---- describe */
 
-/* A destination of the previous release gives the guest no more than target_kb. So target_kb must
+/* A destination that misses MEMORY gives the guest no more than target_kb. So target_kb must
  * cover what a shrinking guest still has. */
 static void describe_memory(struct backend_op *op, uint64_t has_kb)
 {

@@ -375,7 +375,7 @@ static bool give_line(const struct coming *c, char *line)
         return true;
     if (!o)
         return vi_fail(false, c->why, c->cap,
-                       "it has `%.60s`, which this host's older Violin doesn't know", name);
+                       "it has `%.60s`, which this host's Violin doesn't know", name);
     add_device(c, o, number);
     v = option_json(o, value, c->cpus);
     if (v && o->form == OPTION_STORE ? place_store(c, name, v) : v && place(c, o->path, number, v))

@@ -43,7 +43,7 @@ struct option {
     const char *words;
     uint64_t least, most; /* OPTION_NUMBER, and each number of a list */
     bool (*ok)(const char *text);
-    /* An older host may get the guest without it: it then does what is right for most guests. */
+    /* A host may get the guest without it: it then does what is right for most guests. */
     bool soft;
     /* HARMLESS and REFUSED: the reason. CARRIED: why another value than these can't be carried. */
     const char *why;

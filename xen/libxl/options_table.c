@@ -55,7 +55,7 @@
 #define DEVICES(p, n, r) REFUSED(p, n, OPTION_WORDS, NULL, r)
 
 /* console.c takes `listen` and `findunused` out of a guest that leaves, and sets them for one that
- * comes. Earlier releases send them. */
+ * comes. */
 #define SCREEN(p)                                                                                  \
     SWITCH(p "vnc/enable", "vnc", "1"),                                                            \
         WORD(p "vnc/listen", "vnclisten", "127.0.0.1", "127.0.0.1 localhost",                      \

@@ -46,9 +46,8 @@ int backend_quiesce_ask(struct backend *lx, uint32_t domid, const struct quiesce
     struct quiesce_note note;
 
     why[0] = '\0';
-    if (err == VI_EUNSUPPORTED ||
-        (request->word == QUIESCE_PREPARE && !read_note(lx, domid, &note)))
-        return VI_EUNSUPPORTED;
+    if (err == VI_EUNSUPPORTED)
+        return err;
     if (!write_once(lx, domid, *request))
         return vi_fail(VI_EIO, why, cap, "the request can't be stored in xenstore");
     if (err != VI_EIO)

@@ -463,7 +463,7 @@ static void go_on(struct backend *lx, const char *path, const struct vi_id *uuid
         uint64_t kb = op->config.b_info.target_memkb;
         struct guest_memory m = {.target_kb = kb};
         (void)backend_memory_kept(lx, uuid,
-                                  /* without a note, the previous release may have reduced it */
+                                  /* without a note, Violin may have reduced it */
                                   &m);
         op->start = (struct start_memory){.boot_kb = m.boot_kb,
                                           .max_kb = op->config.b_info.max_memkb,

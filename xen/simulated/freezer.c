@@ -9,7 +9,7 @@ int sim_freeze(struct sim_guest *g, uint64_t request)
     const enum sim_freezer how = g->cfg.load.freezer;
     bool only_prepares = request & QUIESCE_ONLY_PREPARES;
 
-    if (how == SIM_NEVER_FREEZES || (how == SIM_CANNOT_PREPARE && only_prepares))
+    if (how == SIM_NEVER_FREEZES)
         return VI_EUNSUPPORTED;
     if (how == SIM_FAILS_TO_FREEZE)
         return VI_EIO;

@@ -203,7 +203,7 @@ void sim_model_advance(struct sim_model *m, vi_time now)
 
 /* ---- looking --------------------------------------------------------------------------------- */
 
-/* What the previous release has in its descriptions, and wants in others. */
+/* The hash of a host's own CPU: see cpu_features in struct hv_description. */
 static void sim_cpu_features(uint8_t out[32])
 {
     static const char text[32] = "violin simulated cpu, one for al";

@@ -55,8 +55,7 @@ enum sim_freezer {
     SIM_FREEZES,
     SIM_FAILS_TO_FREEZE,
     SIM_THAWS_EARLY,
-    SIM_STAYS_IN_HOOKS,
-    SIM_CANNOT_PREPARE
+    SIM_STAYS_IN_HOOKS
 };
 
 struct sim_load {
@@ -71,7 +70,8 @@ struct sim_load {
     uint64_t working_set_kb, reads_kb_s; /* files that it reads again and again */
     uint64_t scans_kb_s;                 /* files that it reads once */
     bool cyclic; /* it reads its working set in order, so a cache that is too small never hits */
-    uint64_t capped_kb_s; /* refaults of a cgroup at its own limit, as agents up to 441c426 count */
+    uint64_t
+        capped_kb_s; /* refaults of a cgroup at its own limit, which its agent can't tell apart */
     uint64_t dirty_kb_s;
     uint32_t writes;             /* random blocks of 4 KiB per second that it writes to its disks */
     uint32_t rest_s;             /* how long its balloon takes to come to rest before a migration */

@@ -79,7 +79,7 @@
  *   dumps=NAME             it has real memory and changes, and its stream has Xen's format
  *   reporter=violin|agent|tools|none|outside   who reports its memory; `violin` is the script
  *   hotplug=yes            it reports that it can take memory beyond its maximum
- *   freezes=no|yes|fails|briefly|later|at-once   how its agent answers a request to freeze; also
+ *   freezes=no|yes|fails|briefly|later           how its agent answers a request to freeze; also
  * for `load`. later: its hooks don't end; at-once: it doesn't know `prepare`, as in earlier
  * releases deaf=yes               it ignores requests to shut down or reboot; also for `load`
  *   rate=MIB working-set=MIB reads=MIB scans=MIB   its programs and its page cache (kernel.h);

@@ -316,8 +316,7 @@ static void fill_written(struct sim_stream *t, const struct sim_guest *g)
 
 static int fill_tail(struct sim_stream *t, const struct sim_guest *g)
 {
-    /* The copy has only this much memory. It is described with keys that the previous release
-     * knows. */
+    /* The copy has only this much memory. What a handover says beside the stream is left out. */
     struct sim_guest copy = *g;
     copy.current_kb -= copy.missing_kb < copy.current_kb ? copy.missing_kb : 0;
     copy.wanted_kb = copy.own_kb = copy.own_weight = 0;

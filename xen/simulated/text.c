@@ -30,7 +30,7 @@ static const char *const states[] = {"running", "paused", "suspended", "shutdown
 static const char *const reasons[] = {"none",  "poweroff", "reboot", "suspend",
                                       "crash", "watchdog", NULL};
 static const char *const reporters[] = {"violin", "tools", "none", "agent", "outside", NULL};
-static const char *const freezers[] = {"no", "yes", "fails", "briefly", "later", "at-once", NULL};
+static const char *const freezers[] = {"no", "yes", "fails", "briefly", "later", NULL};
 static const char *const types[] = {"pvh", "hvm", "pv", NULL};
 
 /* A key whose value is one member of the guest. */

@@ -36,7 +36,7 @@ __attribute__((format(printf, 1, 2))) void agent_log(const char *format, ...);
 #define OVERCOMMIT "/proc/sys/vm/overcommit_memory"
 
 struct figures {
-    int meminfo, vmstat, stat, pressure, io_pressure, min_free, overcommit;
+    int meminfo, vmstat, pressure, io_pressure, min_free, overcommit;
     char memory[4096]; /* /proc/meminfo at the latest look */
 };
 

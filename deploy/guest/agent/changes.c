@@ -21,8 +21,8 @@
 
 #include "deploy/guest/agent/agent.h"
 
-/* Another layout needs other names. The second is for guests without /run, and for the systemd
- * unit of earlier releases, under which /run is read-only. */
+/* Another layout needs other names. The second is for guests in which /run is missing or read-only.
+ */
 #define JOURNAL       CHANGES_DIRECTORY "/changes.1"
 #define OTHER_JOURNAL "/dev/.violin-report.1"
 #define CHANGES_MOST  1024

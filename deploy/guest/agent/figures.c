@@ -7,8 +7,7 @@
 #include "deploy/guest/agent/agent.h"
 #include "peer/base/amount.h"
 
-#define STEAL_COLUMN 8
-#define DMA_ZONE_KB  (16 * 1024) /* it stays free for old devices */
+#define DMA_ZONE_KB (16 * 1024) /* it stays free for old devices */
 
 static const char *figures_text(int fd, char *text, size_t cap)
 {
@@ -58,7 +57,6 @@ bool figures_open(struct figures *f)
 {
     f->meminfo = open("/proc/meminfo", O_RDONLY);
     f->vmstat = open("/proc/vmstat", O_RDONLY);
-    f->stat = open("/proc/stat", O_RDONLY);
     f->pressure = open("/proc/pressure/memory", O_RDONLY);
     f->io_pressure = open("/proc/pressure/io", O_RDONLY);
     f->min_free = open("/proc/sys/vm/min_free_kbytes", O_RDONLY);
@@ -72,17 +70,6 @@ void figures_look(struct figures *f, struct memory_look *look)
 
     look->total_kb = figures_number(text, "MemTotal:");
     look->available_kb = vi_lesser(figures_number(text, "MemAvailable:"), look->total_kb);
-}
-
-static uint64_t steal_ms(const struct figures *f)
-{
-    char text[256] = "", *at = text + strlen("cpu");
-    uint64_t ticks = 0;
-
-    (void)figures_text(f->stat, text, sizeof text);
-    for (int i = 0; i < STEAL_COLUMN; i++)
-        ticks = strtoull(at, &at, 10);
-    return ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
 }
 
 static void read_counters(const struct figures *f, struct pressure *p)
@@ -114,7 +101,6 @@ void figures_report(const struct figures *f, struct hv_report *r)
 
     r->swap_used_kb =
         vi_excess(figures_number(f->memory, "SwapTotal:"), figures_number(f->memory, "SwapFree:"));
-    r->steal_ms = steal_ms(f);
     p->known = true;
     read_counters(f, p);
     /* With strict accounting, allocations would fail for any memory that it gave up. */

@@ -64,7 +64,7 @@ static int open_mount(const struct table *t)
     return fd;
 }
 
-/* The journal of an earlier release has a subvolume's number for btrfs, so the disk counts, too. */
+/* A journal may have a subvolume's number for btrfs, so the disk counts, too. */
 static bool is_mount_of(const struct table *t, const struct freeze_mount *m)
 {
     return table_device(t) == m->device || (m->disk && table_disk(t) == m->disk);

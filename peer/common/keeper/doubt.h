@@ -1,7 +1,7 @@
 /* Where a guest's disk is known to have differed from its other copy. Pure.
  *
  * Each doubt is a line among the options, so it goes wherever the description goes: to the standby,
- * with migrations, and into backups and points. Hypervisors and older releases ignore it. */
+ * with migrations, and into backups and points. Hypervisors ignore it. */
 #ifndef PEER_KEEPER_DOUBT_H
 #define PEER_KEEPER_DOUBT_H
 

@@ -14,7 +14,7 @@
 
 struct merge {
     struct hv_description *to;
-    const struct hv_description *base, *now; /* base is NULL if an earlier release has edited it */
+    const struct hv_description *base, *now; /* base is NULL if the record doesn't have it */
     struct objections *lost;
 };
 

@@ -1,7 +1,7 @@
 /* What the paths in a guest's file have meant, so that the file works on any host. Pure.
  *
  * They are a line among the description's options, which goes wherever the guest goes. That has
- * little space, so it has hashes. Hypervisors and older releases ignore it. */
+ * little space, so it has hashes. Hypervisors ignore it. */
 #ifndef PEER_KEEPER_PATHS_H
 #define PEER_KEEPER_PATHS_H
 

@@ -96,8 +96,7 @@ static const struct codec *const codec_of[GUEST_ROWS] = {[ROW_OWNER] = &owner_co
                                                          [ROW_MADE] = &made_codec,
                                                          [ROW_MIGRATED] = &migrated_codec};
 
-/* The row of a guest that has left has `left` in the places of a kept guest's facts, so that
- * earlier releases can read it. */
+/* The row of a guest that has left has `left` in the places of a kept guest's facts. */
 static void pack_left(struct guest_record *g)
 {
     g->env = g->left.env;

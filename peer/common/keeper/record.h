@@ -96,7 +96,7 @@ struct guest_record {
     /* It wasn't started after a reboot, because the host of this name had a guest of the same name.
      * "": that isn't so, or not any more. */
     char namesake_on[HV_NAME_MAX];
-    /* What it was here, if guest_has_left(). Zero if an earlier release has given it away. */
+    /* What it was here, if guest_has_left(). Zero if that isn't known. */
     struct guest_left {
         struct vi_id env;
         bool was_node;

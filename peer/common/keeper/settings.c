@@ -1,6 +1,5 @@
-/* See settings.h. The line is `~set=MIB,MAX_MIB,VCPUS,ON_CRASH`. Earlier releases would
- * refuse a fifth number, so `~min_memory=MIB`, `~start=AUTOSTART,ORDER,DELAY` and `~locked=1` may
- * follow it. */
+/* See settings.h. The line is `~set=MIB,MAX_MIB,VCPUS,ON_CRASH`. The lines `~min_memory=MIB`,
+ * `~start=AUTOSTART,ORDER,DELAY` and `~locked=1` may follow it. */
 #include "peer/common/keeper/settings.h"
 
 #include "peer/common/keeper/doubt.h"

@@ -1,8 +1,8 @@
 /* What `violin guest set` has changed about a guest. Pure.
  *
  * A running guest may have to keep its old size, and its description says that size. So the
- * settings are a line among the options, which goes wherever the description goes. Hypervisors and
- * older releases ignore it. */
+ * settings are a line among the options, which goes wherever the description goes. Hypervisors
+ * ignore it. */
 #ifndef PEER_KEEPER_SETTINGS_H
 #define PEER_KEEPER_SETTINGS_H
 

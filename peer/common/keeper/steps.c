@@ -436,7 +436,7 @@ static void vanish(const struct step *s)
         forgetting_ended(s, keeper_forget(s->k, s->g));
 }
 
-/* A host of an earlier release may have removed the environment of a locked guest. */
+/* A host that hadn't heard of the lock may have removed the environment of a locked guest. */
 static bool is_to_go(const struct step *s)
 {
     const struct keeper_hooks *h = &s->k->hooks;

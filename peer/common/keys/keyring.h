@@ -96,7 +96,7 @@ const struct delegation *keyring_delegation(const struct keyring *k, const uint8
 /* The peer's present rights to act for the authority (CERT_ADMIT and so on). */
 uint32_t keyring_caps(const struct keyring *k, const uint8_t ed[CERT_KEY], vi_time wall);
 /* A bit among a delegation's capabilities: its holder may not change environments, whatever its
- * certificate says. That outlasts the delegation's end. Earlier releases ignore the bit. */
+ * certificate says. That outlasts the delegation's end. */
 #define DELEGATION_NO_ENV 128U
 bool keyring_env_withdrawn(const struct keyring *k, const uint8_t ed[CERT_KEY]);
 bool keyring_may_change_envs(const struct keyring *k, const struct cert *c);

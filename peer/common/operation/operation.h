@@ -1,8 +1,8 @@
 /* An operation: an order that takes time, from its first call to its result. Pure.
  *
- * It consists of calls of the control socket's methods, so that it can act on any member.
- * Whoever runs it makes the call `next` when that is due, and passes the
- * answer to operation_answered(). deploy/doc/operations.md lists the kinds. */
+ * It consists of calls of the control socket's methods, so that it can act on any member. Whoever
+ * runs it makes the call `next` when that is due, and passes the answer to operation_answered().
+ * deploy/doc/operations.md lists the kinds. */
 #ifndef PEER_OPERATION_OPERATION_H
 #define PEER_OPERATION_OPERATION_H
 

@@ -25,7 +25,7 @@ static bool one(void *arg, uint64_t seq, vi_time wall, const void *record, size_
     struct event ev;
     a->rows++;
     a->oldest = wall;
-    if (event_read(&ev, record, len)) /* damaged, or of another release: leaves it out */
+    if (event_read(&ev, record, len)) /* damaged, or of a later release: leaves it out */
         return true;
     ev.seq = seq;
     ev.wall = wall;

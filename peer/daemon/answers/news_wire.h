@@ -31,7 +31,7 @@ struct news_item {
     char guest[NEWS_NAME], from[NEWS_NAME], to[NEWS_NAME], environment[NEWS_NAME];
     bool undecided; /* a person must decide */
     /* Of NEWS_ARRIVED: it didn't migrate, but was started here when its host had fallen silent.
-     * This has the place of `undecided` in the message, so earlier releases see an arrival. */
+     * This has the place of `undecided` in the message. */
     bool taken_over;
     double ago_s;      /* since it ended, or since its present state began */
     double duration_s; /* 0: not known, as are the next three */

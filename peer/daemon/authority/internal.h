@@ -14,7 +14,7 @@
 
 #define DELEGATION_YEAR ((vi_time)365 * 24 * VI_HOUR) /* a delegation for so long renews itself */
 /* A bit among a delegation's capabilities that says so, since its length grows with each renewal.
- * It gives no right, and earlier releases ignore it. */
+ * It gives no right. */
 #define DELEGATION_RENEWS 64U
 #define WARN_BEFORE       ((vi_time)30 * 24 * VI_HOUR) /* an end that nothing puts off */
 

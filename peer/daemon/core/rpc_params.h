@@ -8,13 +8,13 @@
 
 enum rpc_params_found {
     RPC_PARAMS_GOOD,
-    RPC_PARAMS_IGNORED, /* a name that the method doesn't have is in the older form, and is ignored;
+    RPC_PARAMS_IGNORED, /* a name that the method doesn't have is in a bare map, and is ignored;
                            `why` names it */
     RPC_PARAMS_REFUSED, /* `why` says what is wrong */
 };
 
 /* Moves the reader to the map of parameters. The specification has an array of arguments: here that
- * is [] or an array with one map. The older form, which is a map or nil, stays valid, and there
+ * is [] or an array with one map. A bare map or nil is valid, too, and there
  * unknown names are ignored. `takes` has the names that the method knows, with spaces between. */
 enum rpc_params_found rpc_params_find(struct vi_reader *params, const char *method,
                                       const char *takes, char why[RPC_PARAMS_WHY]);

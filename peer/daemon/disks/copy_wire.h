@@ -10,8 +10,7 @@
 #include "xen/disks/store/record.h"
 
 #define DISKCOPY_MAX 64 /* bytes of a question or an answer */
-/* Instead of an answer: an operator has removed the true copy there. Earlier releases take it for
- * silence. */
+/* Instead of an answer: an operator has removed the true copy there. */
 #define DISKCOPY_REMOVED VI_ESTATE
 
 struct diskcopy_question {
@@ -25,7 +24,7 @@ struct diskcopy {
     uint64_t generation;
     int64_t since;  /* seconds since 1970; 0: not known */
     bool displaced; /* in `disk-folder`, although it was a volume or file of the operator's */
-    bool partial; /* an old copy that is half overwritten; earlier releases take that for silence */
+    bool partial;   /* an old copy that is half overwritten */
 };
 
 extern const struct codec diskcopy_question_codec, diskcopy_codec;

@@ -248,7 +248,7 @@ static bool is_like(struct draft *t, const struct hv_description *g)
     return guests_config(t->d, g, CONFIG_WITH_NAMES, text) && !strcmp(text, t->after);
 }
 
-/* False: it isn't known, since an earlier release has edited the running guest. */
+/* False: it isn't known, since the record of its edit lacks that. */
 static bool find_started(struct draft *t, const struct meant *m,
                          const struct hv_description *present, struct hv_description *out)
 {

@@ -318,7 +318,7 @@ uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len)
         return !decode_signed(env_annex, &head, bytes, len) && !envs_by_id(d, &head.env);
     if (kind != ENV_RECORD_DEFINITION || env_definition_decode(&def, bytes, len) || !def.removed)
         return 0;
-    /* The previous release counted its changes from 1. */
+    /* A stored version may be a mere count, without a time. */
     return def.version < ENV_CHANGE_COUNTS ? 1
                                            : ENV_CHANGE_COUNTS - def.version % ENV_CHANGE_COUNTS;
 }
@@ -351,7 +351,7 @@ static void load_definitions(struct daemon *d, bool own)
 void envs_load(struct daemon *d)
 {
     envs_load_lists(d);
-    /* Release 0.2 also stored a definition whose bridge was taken. */
+    /* Of two stored definitions with one bridge, this domain's own counts. */
     load_definitions(d, true);
     load_definitions(d, false);
     envs_changes_load(d);

@@ -256,7 +256,7 @@ struct absent_host {
     bool exposed; /* such that no other host starts, */
     bool made;    /* and such that Violin made */
     bool has_unprotected_nodes;
-    struct env_nodes nodes; /* as in struct env; released hosts tell none */
+    struct env_nodes nodes; /* as in struct env */
 };
 /* As net_member_name(), but also for a host that this process has never heard. */
 void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1]);

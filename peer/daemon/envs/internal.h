@@ -129,8 +129,7 @@ const struct env *envs_to_remove(struct daemon *d, const char *name);
 /* Warns of environments that share a name, and of removed ones that still have guests here. */
 void envs_warn(struct daemon *d);
 
-/* A further tag in a host's list: it takes part in e, but has no guest that Violin made. Earlier
- * releases take it for an environment that they don't know. */
+/* A further tag in a host's list: it takes part in e, but has no guest that Violin made. */
 void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* And this one says that the host takes part only because it has the environment's LAN. */
 void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE]);

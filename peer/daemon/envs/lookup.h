@@ -10,7 +10,7 @@ const struct env *envs_of_found(const struct daemon *d, const struct found_guest
 bool envs_find_guest(struct daemon *d, const struct env *e, unsigned *pos, struct found_guest *out);
 
 /* absent.c: as envs_absent(), for hosts that keep guests of an environment, of which none runs or
- * is a node. Released hosts don't tell of those. */
+ * is a node. */
 int envs_absent_with_stopped(struct daemon *d, envs_absent_each *each, void *arg);
 
 #endif

@@ -20,7 +20,7 @@ void envs_migration_came(struct daemon *d, const struct gossip_record *r)
     if (!e)
         return;
 
-    /* Its signer hadn't heard of the lock, or has a release that knows none. The stored record
+    /* Its signer hadn't heard of the lock. The stored record
      * stays until one comes that has the lock again. */
     if (envs_is_locked(e) && m.is.lock < e->migration.lock) {
         bool is_own = !strcmp(e->def.home, d->me.cert.domain);

@@ -1,5 +1,4 @@
-/* See receivers.h. They are in the record of the settings for migration. An earlier release that
- * signs that record drops them, which only takes rights away. */
+/* See receivers.h. They are in the record of the settings for migration. */
 #include "peer/daemon/envs/receivers.h"
 
 #include <stdio.h>

@@ -25,11 +25,11 @@ const struct signed_codec env_definition_signed = {ENV_LABEL, 0,
         F_ADDED(
             F_LIST(env_definition, allowed, n_allowed,
                 F_NAME(env_definition, allowed[0], cert_name_ok)),
-            F_OPTIONAL( /* so an older release never opens a strict environment to everybody */
+            F_OPTIONAL(
                 F_BOOL(env_definition, strict),
                 F_OPTIONAL(
                     F_UINT(env_definition, bandwidth, ENV_BANDWIDTH_MAX),
-                    F_OPTIONAL( /* nor takes a guest whose LAN it wouldn't connect */
+                    F_OPTIONAL(
                         F_NAME(env_definition, bridge, iface_may_be_declared),
                         F_BYTES(env_definition, origin)))))))};
 

@@ -9,8 +9,7 @@
  * of rules that is in use is a record. They are signed like a definition.
  *
  * ENV_RECORD_PROTECTION says whether its guests are restarted elsewhere when their host dies. It is
- * signed like a definition, and stays in the home domain. Earlier releases refuse one that covers
- * only chosen guests.
+ * signed like a definition, and stays in the home domain.
  *
  * ENV_RECORD_MIGRATION says how its guests migrate, and how much memory they lend. It is signed
  * like a definition, and goes to the domains that the environment is allowed in.
@@ -30,9 +29,8 @@
  * A newer version of a record replaces the older one. The definition of a removed environment
  * stays, with `removed` set, so that old copies of it can't bring the environment back.
  *
- * Rules and settings have records of their own for the sake of older versions of Violin. These
- * refuse records of an unknown kind without harm, but would refuse a definition with unknown
- * fields, and so lose the environment. */
+ * Rules and settings have records of their own. A host refuses a record of an unknown kind without
+ * harm, but it would lose the environment if it refused a definition for an unknown field. */
 #ifndef PEER_ENVDEF_H
 #define PEER_ENVDEF_H
 
@@ -63,7 +61,7 @@
 #define ENV_RECORD_MAX    880 /* bytes of any record; fits the gossip's store */
 #define ENV_CERT_MAX      576
 #define ENV_TAG_SIZE      8  /* bytes of an environment's id that stand for it in TAKES_PART */
-#define ENV_TAGS          64 /* environments in one list; the previous release accepts no more */
+#define ENV_TAGS          64 /* environments in one list */
 #define ENV_LISTS         (ENV_MAX / ENV_TAGS)
 #define ENV_BRIDGE_MAX    16
 #define ENV_BRIDGE_BYTES  4  /* bytes of an environment's id that its bridge's name has */

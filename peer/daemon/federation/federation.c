@@ -364,7 +364,7 @@ unsigned federation_participants(struct daemon *d, const struct env *e, struct v
 }
 
 /* What this host has said before its restart holds for the others until it says otherwise. The
- * gossip tells of a presence that an earlier release has left. */
+ * gossip tells of a presence that the store has lost. */
 static bool has_presence_to_withdraw(struct daemon *d)
 {
     struct federation_presence former;
@@ -541,8 +541,7 @@ void federation_seed(struct seed *s, const struct cert *c, const struct mesh_add
 }
 
 /* If `advertise` has a full host name, the card has that: it stays right when the address changes.
- * Other domains may not know a short name. Hosts of the previous release stop for as long as a name
- * server doesn't answer, so the card only has a name if the operator wants it. */
+ * Other domains may not know a short name. */
 static void card_name(const struct daemon *d, struct seed *s)
 {
     struct mesh_addr a;

@@ -85,7 +85,7 @@ struct federation_summary {
     uint32_t cpu_pct, cpu_used_pct; /* percent of one CPU, summed over the hosts */
     uint64_t memory_mib, memory_free_mib;
     uint32_t unused[2]; /* 0 */
-    /* The sum of place_claimed_pct(). Earlier releases say 0, and pass it on without reading it. */
+    /* The sum of place_claimed_pct(). */
     uint32_t cpu_claimed_pct;
 };
 extern const struct signed_codec federation_summary_signed;

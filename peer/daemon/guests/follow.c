@@ -359,7 +359,7 @@ static bool resume_edit(struct daemon *d, struct kept_guest *g, const struct hv_
     return change(d, g, (struct guest_change){GUEST_DESCRIBE, .description = &edited});
 }
 
-/* The record of an edit by an earlier release doesn't tell what the domain had then. */
+/* The record of an edit may not tell what the domain had then. */
 static bool runs_as_before_edit(struct daemon *d, const struct kept_guest *g,
                                 const struct hv_guest *domain)
 {

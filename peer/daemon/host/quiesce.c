@@ -194,9 +194,7 @@ static void step_freezing(struct quiesce *q, vi_time now)
         return;
     }
 
-    /* The agent of an earlier release may have found its successor's note. */
-    bool gets_another_try = is_ignored && q->phase == PREPARING;
-    if ((is_unanswered(q) && !gets_another_try) || q->answer == VI_EIO)
+    if (is_unanswered(q) || q->answer == VI_EIO)
         tell_failure(q, "hasn't frozen its file systems");
     q->must_thaw = !q->answer || is_unanswered(q);
     become_ready(q, q->answer ? CONSISTENCY_CRASH : CONSISTENCY_FROZEN);

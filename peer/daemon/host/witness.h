@@ -4,7 +4,7 @@
 
 #include "peer/daemon/core/daemon.h"
 
-/* What such a host gossips in place of its load. No release reads this as a load, so none counts
+/* What such a host gossips in place of its load. It is no valid load, so nobody counts
  * the host as room. */
 #define HOST_WITNESS_SUMMARY "witness"
 /* For messages, after "this host" or "it". */

@@ -52,16 +52,6 @@ static bool letter(char c)
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
 }
 
-bool image_name_plain(const char *name)
-{
-    if (!letter(name[0]) || strlen(name) >= IMAGE_NAME_MAX)
-        return false;
-    for (; *name; name++)
-        if (!letter(*name) && !strchr("._+-", *name))
-            return false;
-    return true;
-}
-
 /* The other signs have a meaning where several names are listed, or for a shell. */
 bool image_name_valid(const char *name)
 {

@@ -34,9 +34,6 @@ int image_hash_parse(uint8_t hash[IMAGE_HASH], const char *text);
 /* A name has letters, also beyond ASCII, digits, blanks and . _ + - ( ), and begins with a letter
  * or digit. */
 bool image_name_valid(const char *name);
-/* The previous release accepts only names in ASCII without blanks and brackets, and refuses a whole
- * message with another one. */
-bool image_name_plain(const char *name);
 
 /* ---- chunks; size is 1 to IMAGE_SIZE_MAX, chunk is below image_chunks(size) ---- */
 uint32_t image_chunks(uint64_t size);

@@ -104,7 +104,7 @@ int images_find(struct daemon *d, const struct vi_id *from, const uint8_t *body,
     a.size = f->size;
     snprintf(a.name, sizeof a.name, "%s",
              q.by_name                   ? q.name
-             : image_name_plain(f->name) ? f->name
+             : image_name_valid(f->name) ? f->name
                                          : "");
     return image_found_encode(&a, out, CALL_BODY_MAX);
 }

@@ -14,7 +14,7 @@
 #define MESH_CHANNEL_CALL       4
 #define MESH_CHANNEL_FEDERATION 7 /* the gossip between the domains' representatives */
 #define MESH_CHANNEL_ENVMOVE    8
-#define MESH_CHANNEL_SURVIVE    9 /* protected guests; the previous release drops these */
+#define MESH_CHANNEL_SURVIVE    9 /* protected guests */
 
 /* All of these are called from mesh_io_pump() or mesh_io_drain(), never from within a send. */
 struct mesh_io_hooks {

@@ -256,7 +256,7 @@ static void warn(struct daemon *d, vi_time now)
         return;
     }
     if (x->foreign >= FOREIGN_MOST && !x->t.heard && now - x->foreign_since < 2 * VI_MIN) {
-        /* It runs the previous release, or a NAT is between the two. */
+        /* A NAT may be between the two. */
         daemon_warn(d, WARN_COPY,
                     "a machine at %s seems to have the keys of this host, but doesn't answer: stop "
                     "violin on the one that is the copy, and use `violin join --new TOKEN` there",

@@ -4,7 +4,6 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/policy/internal.h"
 
-/* An earlier release may have begun the drain: a host is often drained for its upgrade. */
 void policy_sent_open(struct daemon *d)
 {
     struct operator_orders *o = d->orders;

@@ -14,7 +14,7 @@ enum drainword_what {
     DRAIN_SHOW = 1,
     DRAIN_BEGIN,
     DRAIN_END,
-    /* The answer only lists what a drain leaves on the host. Release 0.2 refuses this. */
+    /* The answer only lists what a drain leaves on the host. */
     DRAIN_LEFT
 };
 
@@ -27,7 +27,7 @@ struct drainword_order {
 /* How far a host's draining is. */
 struct drainword {
     bool draining, drained, within;
-    bool stuck;          /* no guest could leave for minutes; the previous release doesn't tell */
+    bool stuck;          /* no guest could leave for minutes */
     bool ruled_out;      /* rules bar all guests that are left from all other hosts */
     uint64_t deadline_s; /* wall clock, seconds since 1970; 0: none */
     unsigned guests;     /* that are still on the host */

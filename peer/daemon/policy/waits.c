@@ -70,7 +70,7 @@ void policy_write_waits(struct daemon *d, struct vi_writer *w, const struct hv_g
 {
     const struct pressure *is = &g->report.pressure;
     const struct waiting_guest *x = find(d, &g->uuid);
-    if (is->hold_scope == HOLD_UNTOLD)
+    if (!is->known)
         return;
 
     put_uint(w, "holds", is->holds);
@@ -88,7 +88,6 @@ void policy_write_waits(struct daemon *d, struct vi_writer *w, const struct hv_g
 static const char *scope_name(uint64_t scope)
 {
     switch (scope) {
-    case HOLD_UNTOLD: return "untold";
     case HOLD_NOTHING: return "nothing";
     case HOLD_CGROUPS: return "cgroups";
     case HOLD_GUEST: return "guest";

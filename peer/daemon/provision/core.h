@@ -85,7 +85,7 @@ struct provision_spec {
      * is the template (seed.h). A PVH guest's kernel is GRUB then. */
     bool cloud;
     bool disc; /* the last disk is an image in a CD-ROM drive */
-    /* LOOK: nobody has chosen max_kb. Earlier releases gave HVM guests twice their memory then. */
+    /* LOOK: nobody has chosen max_kb, so an HVM guest may also have twice its memory. */
     bool usual_max;
     bool has_ramdisk;
     uint8_t kernel[HV_HASH_SIZE], ramdisk[HV_HASH_SIZE];

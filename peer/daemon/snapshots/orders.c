@@ -40,7 +40,7 @@ struct order {
         struct vi_id id;
         uint32_t guests;
         bool remembers; /* one of them is off, and left to `xl` */
-        bool answers, has_halves, has_nothing_to_remove, has_disks_to_roll_back;
+        bool answers, has_nothing_to_remove, has_disks_to_roll_back;
     } host[ROUND_HOSTS];
 };
 
@@ -238,7 +238,7 @@ static bool begin_steps(struct order *o)
             o->host[n++] = o->host[i];
     o->round = (struct round){.n = n, .step = steps[o->verb][0], .last = steps[o->verb][!o->check]};
     for (unsigned i = 0; i < n; i++) /* a single host knows by itself when the hooks have ended */
-        o->round.host[i].awaits_hooks = o->verb == TAKES && n > 1 && o->host[i].has_halves;
+        o->round.host[i].awaits_hooks = o->verb == TAKES && n > 1;
     o->tallied = true;
     return true;
 }
@@ -259,7 +259,6 @@ static int take_tally(struct order_host *h, const void *bytes, size_t len, char 
 
     tally_merge(&o->tally, &o->answer);
     h->answers = true;
-    h->has_halves = o->answer.has_halves;
 
     /* If such a host made the command wait, its repetition would miss what others have removed. */
     const struct tally_row *row;

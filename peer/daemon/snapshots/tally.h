@@ -20,7 +20,7 @@ struct tally {
     uint32_t guests, with_disks, disks, protected;
     uint32_t covered; /* protected guests whose standbys lack no snapshot */
     uint32_t wait_ms; /* that a new snapshot is expected to keep the last disk waiting */
-    bool has_halves;  /* of one host: it can take SNAP_PREPARE in two halves (round.h) */
+    bool has_halves;  /* always set: its host takes SNAP_PREPARE in two halves (round.h) */
     unsigned n;       /* oldest first; further ones are left out */
     struct tally_row row[TALLY_ROWS];
 };

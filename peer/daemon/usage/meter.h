@@ -16,8 +16,8 @@
 struct usage_amount {
     double cpu_s, memory_mib_s, disk_mib_s;
     double vcpu_s;
-    /* The part of `memory_mib_s` during which vCPUs were counted. Earlier releases count none, and
-     * drop both amounts from a row that they add to. */
+    /* The part of `memory_mib_s` during which vCPUs were counted. A stored row may lack both
+     * amounts. */
     double with_vcpus_mib_s;
 };
 /* Have guests run whose vCPUs weren't counted? */

@@ -22,7 +22,7 @@ function reasonOf(m) {
   return m.why?.replace(/\bthis host\b/g, () => host ?? "one of the two hosts");
 }
 
-// It is no failure that the destination must fetch an image first. Every release says it in these words.
+// It is no failure that the destination must fetch an image first. The peer says it in these words.
 function worded(m) {
   if (m.kind !== "failed" || !m.why?.includes("is being fetched")) return { ...m, why: reasonOf(m) };
   return { ...m, kind: "waits", why: `${m.to} had to fetch its image first`, duration_s: 0 };

@@ -1,4 +1,4 @@
-/* Extras take neither the places nor the datagrams of other records. */
+/* Extras don't take the places of other records, and are sent after them. */
 #include "tests/unit/gossip/trusting.h"
 
 #include "gossip/extras.h"
@@ -61,19 +61,6 @@ static unsigned count_sent(struct gossip *g, uint8_t kind)
     return n;
 }
 
-static unsigned ask_for_all(struct gossip *g, uint8_t kind)
-{
-    uint8_t want[1 + ROOM * (1 + GOSSIP_PREFIX)] = {ROOM};
-
-    for (size_t key = 0; key < ROOM; key++) {
-        uint8_t *tag = want + 1 + key * (1 + GOSSIP_PREFIX);
-        tag[0] = kind;
-        tag[1] = (uint8_t)key;
-    }
-    gossip_on_want(g, GOSSIP_SELF, &(struct gossip_cur){.p = want, .end = want + sizeof want});
-    return count_sent(g, kind);
-}
-
 static void each_sort_has_its_places(void **state)
 {
     struct vi_rng rng;
@@ -89,16 +76,11 @@ static void each_sort_has_its_places(void **state)
     gossip_free(g);
 }
 
-static void extras_leave_datagrams(void **state)
+static void extras_are_sent_last(void **state)
 {
     struct vi_rng rng;
     struct gossip *g = full_core(&rng);
     (void)state;
-
-    gossip_store_tick(g);
-    assert_int_equal(ask_for_all(g, EXTRA), 8);
-    assert_int_equal(ask_for_all(g, EXTRA), 0);
-    assert_int_equal(ask_for_all(g, USUAL), 8);
 
     gossip_send_own_records(g, GOSSIP_SELF);
     assert_int_equal(count_sent(g, USUAL), 1);
@@ -109,7 +91,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_sort_has_its_places),
-        cmocka_unit_test(extras_leave_datagrams),
+        cmocka_unit_test(extras_are_sent_last),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,7 +67,7 @@ static void counters_begin_anew(void **unused)
 
     guest_waits_measure(&w, 200 * VI_SEC, 3000, &is); /* it has rebooted */
     assert_false(w.measured);
-    is.hold_scope = HOLD_UNTOLD;
+    is = (struct pressure){0}; /* its agent is gone */
     assert_false(report(300) || w.measured);
 }
 

@@ -70,8 +70,7 @@ static void test_round_trip(void **unused)
     assert_memory_equal(e.cpu_features, d.cpu_features, 32);
 }
 
-/* Between a host's agent and its peer only: an offer leaves it out, and is then what the release
- * before says and takes. */
+/* Between a host's agent and its peer only: an offer leaves it out. */
 static void test_memory_beside_it(void **unused)
 {
     struct hv_description d = sample(), e;
@@ -110,7 +109,7 @@ static void test_options(void **unused)
     snprintf(d.options, sizeof d.options, "cpus=0\n~a=1\ntsc_mode=native\n~long=twenty letters\n");
     n = hv_description_encode(&d, b, sizeof b);
     assert_true(n > 0);
-    assert_int_equal(b[2], 22); /* fields: the previous release knows at most 19 */
+    assert_int_equal(b[2], 22); /* fields */
     assert_int_equal(hv_description_decode(&e, b, (size_t)n), 0);
     assert_string_equal(e.options, d.options);
     hv_options_split(e.options, few, sizeof few);
@@ -177,7 +176,7 @@ static void test_largest_fits(void **unused)
     for (unsigned i = 0; i < HV_DISKS_MAX; i++) {
         d.disks[i] = (struct hv_disk){.kind = HV_DISK_SHARED};
         snprintf(d.disks[i].vdev, sizeof d.disks[i].vdev, "xvd%ccccccccccc", (char)('a' + i));
-        memset(d.disks[i].storage_id, 's', 63); /* the longest that released versions take */
+        memset(d.disks[i].storage_id, 's', 63);
     }
     int n = hv_description_encode(&d, b, sizeof b);
     assert_true(n > 0);

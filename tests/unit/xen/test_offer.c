@@ -8,7 +8,6 @@
 #include "xen/offer_keeper.h"
 
 #define WITHDRAWN "0 until_ms=0"
-#define TOKEN     "1 until_ms=0"
 #define NOTHING   "" /* is written */
 
 static struct vi_rng rng;
@@ -68,7 +67,7 @@ static void texts_are_worth_what_they_say(void **unused)
     }
 }
 
-static void every_agent_reads_what_was_written(void **unused)
+static void the_agent_reads_what_was_written(void **unused)
 {
     (void)unused;
     for (unsigned n = 0; n < 1000; n++) {
@@ -80,9 +79,6 @@ static void every_agent_reads_what_was_written(void **unused)
         struct memory_offer got = memory_offer_parse(text, strlen(text));
         assert_true(got.kb == sent.kb && got.expires == sent.expires &&
                     got.until_ms == sent.until_ms);
-
-        text[23] = '\0'; /* as much as an agent of 441c426 reads */
-        assert_int_equal(strtoull(text, NULL, 10), sent.kb);
     }
 }
 
@@ -113,7 +109,6 @@ static void no_guest_causes_many_writes(void **unused)
     unsigned writes = 0;
     (void)unused;
 
-    assert_string_equal(report(0, 90000, HOLD_UNTOLD), NOTHING);
     for (vi_time now = 0; now < VI_MIN; now += 20 * VI_MSEC)
         writes += *report(now, vi_rng_u64(&rng) >> 11, HOLD_CGROUPS) != '\0';
     assert_int_equal(writes, VI_MIN / OFFER_RENEWAL_GAP);
@@ -125,14 +120,14 @@ static void a_migration_withdraws_it(void **unused)
     (void)unused;
     offer_keeper_leaving(&k, 0);
     assert_string_equal(written(), NOTHING); /* the policy decides for a hold of cgroups */
-    assert_string_equal(report(VI_SEC, 2000, HOLD_UNTOLD), TOKEN);
-    assert_string_equal(report(HV_LEAVING_LASTS, 4000, HOLD_UNTOLD), "900 until_ms=9000");
+    assert_string_equal(report(VI_SEC, 2000, HOLD_GUEST), WITHDRAWN);
+    assert_string_equal(report(HV_LEAVING_LASTS, 4000, HOLD_GUEST), "900 until_ms=9000");
 
     offer_keeper_sending(&k, true);
-    assert_string_equal(written(), TOKEN);
+    assert_string_equal(written(), WITHDRAWN);
     offer_keeper_set(&k, 800);
-    assert_string_equal(written(), TOKEN);
-    assert_string_equal(report(VI_MIN, 60000, HOLD_GUEST), WITHDRAWN);
+    assert_string_equal(written(), WITHDRAWN);
+    assert_string_equal(report(VI_MIN, 60000, HOLD_GUEST), NOTHING);
     offer_keeper_sending(&k, false);
     assert_string_equal(written(), "800 until_ms=65000");
 }
@@ -161,7 +156,7 @@ static void a_predecessors_offer_is_withdrawn(void **unused)
     (void)unused;
     k = (struct offer_keeper){0};
     offer_keeper_inherit(&k, "900", 3);
-    assert_string_equal(written(), TOKEN);
+    assert_string_equal(written(), WITHDRAWN);
 
     offer_keeper_set(&k, 0);
     assert_string_equal(written(), "0");
@@ -173,7 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(texts_are_worth_what_they_say),
-        cmocka_unit_test(every_agent_reads_what_was_written),
+        cmocka_unit_test(the_agent_reads_what_was_written),
         cmocka_unit_test(an_offer_never_lapses_at_any_period),
         cmocka_unit_test_setup(no_guest_causes_many_writes, offer_900),
         cmocka_unit_test_setup(a_migration_withdraws_it, offer_900),

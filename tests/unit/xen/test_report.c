@@ -112,28 +112,28 @@ static void test_written_and_read(void **unused)
     }
 }
 
-#define RELEASED_REPORT                                                                            \
+#define FIGURES                                                                                    \
     "v=1 seq=7 total_kb=200 available_kb=40 swap_used_kb=0 steal_ms=0 free_kb=1 cache_kb=3 "       \
     "active_kb=2 rise_kb=4 limit_kb=5 read_kb=9 refault_kb=6 swap_in_kb=1 stall_ms=8 kills=1"
 
-static void test_holds_are_optional(void **unused)
+static void test_an_agent_says_what_it_holds(void **unused)
 {
     struct hv_report r;
     const struct pressure *p = &r.pressure;
     (void)unused;
 
-    assert_int_equal(parse(&r, RELEASED_REPORT), 0);
-    assert_true(p->known && p->hold_scope == HOLD_UNTOLD);
+    assert_int_equal(parse(&r, FIGURES), 0);
+    assert_true(r.present && !p->known); /* so it is offered no memory */
 
-    assert_int_equal(
-        parse(&r, RELEASED_REPORT " hold_scope=2 holds=3 held_ms=4 capped_kb=5 io_stall_ms=6"), 0);
+    assert_int_equal(parse(&r, FIGURES " hold_scope=2 holds=3 held_ms=4 capped_kb=5 io_stall_ms=6"),
+                     0);
     assert_true(p->hold_scope == HOLD_CGROUPS && p->holds == 3 && p->held_ms == 4);
     assert_true(p->capped_kb == 5 && p->io_stall_ms == 6);
 
-    assert_int_equal(parse(&r, RELEASED_REPORT " hold_scope=9"), 0); /* of a later agent */
-    assert_int_equal(parse(&r, RELEASED_REPORT " hold_scope=256"), VI_EPROTO);
-    assert_int_equal(parse(&r, RELEASED_REPORT " holds=4294967296"), VI_EPROTO);
-    assert_int_equal(parse(&r, RELEASED_REPORT " held_ms=1 held_ms=1"), VI_EPROTO);
+    assert_int_equal(parse(&r, FIGURES " hold_scope=9"), 0); /* of a later agent */
+    assert_int_equal(parse(&r, FIGURES " hold_scope=256"), VI_EPROTO);
+    assert_int_equal(parse(&r, FIGURES " holds=4294967296"), VI_EPROTO);
+    assert_int_equal(parse(&r, FIGURES " held_ms=1 held_ms=1"), VI_EPROTO);
 }
 
 static void test_guest_tools(void **unused)
@@ -173,7 +173,7 @@ int main(void)
         cmocka_unit_test(test_too_long_and_none),
         cmocka_unit_test(test_names),
         cmocka_unit_test(test_guest_tools),
-        cmocka_unit_test(test_holds_are_optional),
+        cmocka_unit_test(test_an_agent_says_what_it_holds),
         cmocka_unit_test(test_written_and_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

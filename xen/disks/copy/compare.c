@@ -105,7 +105,7 @@ static void hash_batch(struct reading *r, struct hashes *h, uint64_t first)
 
 /* ---- the host that has the old copy */
 
-/* It doesn't wait for the key, because an earlier release waits for the hashes. */
+/* It doesn't wait for the key, because a source may never ask for one. */
 static bool tell_batch(struct reading *r, int fd, const struct disk_target *to, uint64_t first)
 {
     const struct disk_key *key = to->key;
@@ -121,7 +121,7 @@ static bool tell_batch(struct reading *r, int fd, const struct disk_target *to, 
     return file_send_all(fd, h.of, h.n * DISK_HASH);
 }
 
-/* Snapshots may make the hashes needless. An earlier release may wait for them, though. */
+/* Snapshots may make the hashes needless, so they wait a moment for the source's greeting. */
 static void await_source(int fd, const struct disk_key *key)
 {
     for (unsigned ms = 0; ms < HELLO_MS && !key->wanted && !key->unwanted; ms += LOOK_MS)

@@ -334,8 +334,7 @@ static void send_blocks(struct copier *c, uint64_t first, uint32_t equal)
     }
 }
 
-/* Sends the beginning of what was taken, and leaves the rest there. An earlier release needs its
- * zeros as bytes, so it gets a hole in small pieces, too. */
+/* Sends the beginning of what was taken, and leaves the rest there. */
 static int send_some(struct copier *c, struct taken *t, char *why, size_t cap)
 {
     struct disk_range run = t->run;
@@ -344,7 +343,7 @@ static int send_some(struct copier *c, struct taken *t, char *why, size_t cap)
         return err;
 
     bool hole = zeros_hole_at(c->holes, run.first * DISK_SECTOR) >= run.sectors * DISK_SECTOR;
-    if (run.sectors > RUN_SECTORS && !(hole && sender_knows_blocks(c->sender)))
+    if (run.sectors > RUN_SECTORS && !hole)
         run.sectors = RUN_SECTORS;
     if (hole || t->equal == ALL_EQUAL || read_into(c, c->data, run.first, run.sectors))
         count_sent(c, run.sectors);
@@ -470,7 +469,7 @@ static int compare(struct copier *c, int hashes, char *why, size_t cap)
 {
     struct comparison k = {.copier = c, .why = why, .cap = cap};
 
-    c->asks = sender_knows_blocks(c->sender);
+    c->asks = true;
     c->comparing = true;
     int err = disk_compare(c->from, hashes, &c->hasher, on_compared, &k);
     c->comparing = false;
@@ -492,7 +491,7 @@ int copier_begin(struct copier *c, struct sender *sender, struct relay *relay, i
         err = compare(c, hashes, why, cap);
     } else if (hashes == DISK_MARKED_DIFFERS) {
         c->differed = marked_now(c);
-        c->asks = sender_knows_blocks(sender);
+        c->asks = true;
     } else if (hashes != DISK_NOTHING_DIFFERS) {
         c->differed = c->regions;
         copier_wrote(c, 0, c->from->sectors * DISK_SECTOR);
@@ -518,7 +517,7 @@ static int next_pass(struct copier *c, char *why, size_t cap)
     bool last = deferred <= FEW_DEFERRED || deferred > c->pass / 2;
 
     c->pass = last ? 0 : deferred;
-    c->asks = sender_knows_blocks(c->sender);
+    c->asks = true;
     return relay_take_deferred(c->relay, last, mark, c, why, cap);
 }
 

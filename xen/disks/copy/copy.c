@@ -239,8 +239,7 @@ static int tell_sector_size(struct disk_copy *c, char *why, size_t cap)
     }
     if (!ask(c, (struct disk_request){.command = DISK_SECTOR_SIZE, .length = size}, why, cap))
         return 0;
-    snprintf(why, cap, "the other host didn't accept sectors of %u bytes; is its Violin older?",
-             size);
+    snprintf(why, cap, "the other host didn't accept sectors of %u bytes", size);
     return VI_EIO;
 }
 

@@ -400,15 +400,13 @@ bool sender_has_room(struct sender *s, enum sender_lane lane)
 
 int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const void *data, size_t len)
 {
-    bool names_zeros = sender_knows_blocks(s);
-
     for (size_t done = 0, n; done < len; done += n) {
         const uint8_t *bytes = data ? (const uint8_t *)data + done : NULL;
-        bool zeros = names_zeros && !data;
+        bool zeros = !data;
         size_t most = zeros ? DISK_ZEROS_MAX : DISK_IO_MAX;
 
         n = len - done < most ? len - done : most;
-        if (names_zeros && data)
+        if (data)
             n = zeros_stretch(bytes, n, at + done, &zeros);
 
         struct disk_request q = {
@@ -510,11 +508,6 @@ uint32_t sender_known(struct sender *s)
 bool sender_knows(struct sender *s, uint32_t what)
 {
     return sender_known(s) & what;
-}
-
-bool sender_knows_blocks(struct sender *s)
-{
-    return sender_knows(s, DISK_KNOWS_BLOCKS);
 }
 
 int sender_retire(struct sender *s)

@@ -21,14 +21,13 @@ struct sender *sender_start(int fd, unsigned patience_s);
  * may be NULL. */
 void sender_free(struct sender *s);
 
-/* Asks the other host what it knows. Until then it is taken for an earlier release. keyed: see
+/* Asks the other host what it knows. keyed: see
  * DISK_FLAG_KEYED. */
 int sender_greet(struct sender *s, bool keyed);
 /* The same with DISK_FLAG_HISTORY. */
 int sender_offer_history(struct sender *s);
 uint32_t sender_known(struct sender *s);
 bool sender_knows(struct sender *s, uint32_t what);
-bool sender_knows_blocks(struct sender *s);
 
 /* Asks a question by a flush with these flags, and waits for the answer. *answer must last as long
  * as the sender. */
@@ -38,8 +37,8 @@ int sender_question(struct sender *s, uint16_t flags, uint64_t token, uint32_t *
 int sender_room(struct sender *s, enum sender_lane lane);
 /* Would sender_room() return at once? */
 bool sender_has_room(struct sender *s, enum sender_lane lane);
-/* Queues a copy of the bytes, or zeros if data is NULL. Blocks of zeros are only named, if the
- * other host allows. It never waits, so call sender_room() first. */
+/* Queues a copy of the bytes, or zeros if data is NULL. Blocks of zeros are only named. It never
+ * waits, so call sender_room() first. */
 int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const void *data,
                  size_t len);
 /* Reads from a copy that is whole, and waits for the bytes. One thread at a time may do so. */

@@ -194,15 +194,14 @@ static bool flush(struct server *s, const struct disk_request *q, uint32_t *resu
     return true;
 }
 
-/* What an incomplete copy holds must never reach the source. An earlier release would give it to
- * the guest, or write it over the true copy, when its own disk fails. A ping reads the first
- * sector. */
+/* What an incomplete copy holds must never reach the source. A mirror whose own disk fails could
+ * give it to the guest, or write it over the true copy. A ping reads the first sector. */
 static bool may_read(const struct server *s, const struct disk_request *q)
 {
     return s->whole || (s->watch && q->offset == 0 && q->length == DISK_SECTOR);
 }
 
-/* An earlier release sends its zeros like any other bytes. */
+/* The kernel's mirror sends its zeros like any other bytes. */
 static bool write_thinly(struct server *s, const struct disk_request *q)
 {
     bool well = true, zeros;

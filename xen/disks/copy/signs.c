@@ -16,7 +16,7 @@
 #include "xen/disks/copy/note.h"
 
 #define SIGN_MS 1000
-/* An earlier release may wait for the hashes before its first request. The peer allows 8 s. */
+/* So long the hashes wait for the source's first request. The peer allows 8 s. */
 #define QUESTION_MS 3000
 #define LOOK_MS     10
 

@@ -129,7 +129,7 @@ void keep_drop_former(struct disk_way *w)
     w->keeps.has_former = false;
 }
 
-/* A source that has named none by now has none, or is of an earlier release. */
+/* A source that has named none by now has none. */
 void keep_caught_up(struct disk_way *w)
 {
     w->keeps.caught_up = true;

@@ -202,8 +202,7 @@ int nbd_ping(struct nbd *n)
     return file_read_all_at(n->fd, sector, sizeof sector, 0) ? 0 : VI_EIO;
 }
 
-/* The switch reads as zeros. Release 0.3 expects it behind its volume, and so stores it as data if
- * that is larger than the disk. */
+/* The switch reads as zeros. */
 int nbd_sync_writes(struct nbd *n, bool each)
 {
     _Alignas(512) uint8_t sector[512] = {each};

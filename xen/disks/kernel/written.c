@@ -6,7 +6,7 @@
  * and all that has waited for it is counted afterwards.
  *
  * The statistics' label says since when they count. A hold has its token in a label on
- * ROUTE_NOWHERE, which each hold makes anew: so one of an earlier release has none. */
+ * ROUTE_NOWHERE, which each hold makes anew. */
 #include "xen/disks/kernel/written.h"
 
 #include <inttypes.h>

@@ -266,9 +266,6 @@ bool pool_warning(const struct pool_budget *b, char *out, size_t cap)
             true, out, cap,
             "the pool %s has failed, or is read-only: see `dmesg`, and the repair in `man lvmthin`",
             b->name);
-    case POOL_SIMULATED:
-        return vi_fail(true, out, cap, "simulated guests can't use the pool %s: remove `disk-pool`",
-                       b->name);
     default: /* what keeps the advice for space from working comes before that */
         return warn_of_pin(b, out, cap) || (b->group.missing_drives && pool_refusal(b, out, cap)) ||
                warn_of_space(b, out, cap) || pool_refusal(b, out, cap) ||

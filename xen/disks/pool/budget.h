@@ -24,8 +24,7 @@ enum pool_health {
     POOL_UNLISTED, /* LVM doesn't answer */
     POOL_NO_ZEROING,
     POOL_LARGE_SECTORS,
-    POOL_FAILED,
-    POOL_SIMULATED /* only the agent of an earlier release says so */
+    POOL_FAILED
 };
 
 #define POOL_SENTENCE 160

@@ -1,5 +1,5 @@
 /* A disk's record as text: one line per key, always in this order. Only `sector-size`, `home` and
- * `made` may be missing, so that earlier releases can read the records of all other disks. See
+ * `made` may be missing. See
  * store.h. Pure. */
 #include <inttypes.h>
 #include <stdio.h>

@@ -183,8 +183,7 @@ static bool was_cut_short(const struct disk_store *s, const struct disk_snap *sn
     return false;
 }
 
-/* The records without bytes go last, since this may be cut short, too. An earlier release removes a
- * disk without its snapshots. */
+/* The records without bytes go last, since this may be cut short, too. */
 void snaps_recover(struct disk_store *s)
 {
     for (unsigned i = s->n_snaps; i-- > 0;)

@@ -33,11 +33,6 @@ static int lose_standby(struct verifier *v)
 
 /* ---- looking at both copies */
 
-static bool standby_digests(const struct verifier *v)
-{
-    return disk_copy_knows(v->copy, DISK_KNOWS_DIGESTS);
-}
-
 /* Reads the standby's bytes into v->theirs. */
 static int fetch(struct verifier *v, const struct digest_question *q, struct digest *d)
 {
@@ -62,7 +57,7 @@ static int look(struct verifier *v, const struct digest_question *q, struct both
 {
     if (!digest_of_disk(&are->primary, q, v->disk, v->ours))
         return fail(v, "the primary copy can't be opened or hashed");
-    return (standby_digests(v) ? ask : fetch)(v, q, &are->standby);
+    return ask(v, q, &are->standby);
 }
 
 static uint16_t differences(const struct both *are)
@@ -117,7 +112,7 @@ int verifier_scan(struct verifier *v)
             return err;
 
         r->sectors += v->span.length / DISK_SECTOR;
-        if (standby_digests(v) && vi_all_zeros(v->ours, v->span.length))
+        if (vi_all_zeros(v->ours, v->span.length))
             r->empty += v->span.length / DISK_SECTOR;
     } while (r->sectors < piece.sectors && vi_clock_boottime() < until);
     return 0;
@@ -177,14 +172,13 @@ static int repair(struct verifier *v, const struct digest_question *q, enum veri
 
 /* ---- the judgment */
 
-/* Snapshots share their chunks with the disk, so no later copy may rely on those of a suspect. One
- * broken seal is enough for that, if the standby is of an earlier release. */
+/* Snapshots share their chunks with the disk, so no later copy may rely on those of a suspect. */
 static int distrust(struct verifier *v, struct digest_question q, enum verify_side wrong)
 {
     struct digest ignored;
 
-    v->distrusts_primary |= wrong != VERIFY_STANDBY || !standby_digests(v);
-    q.distrusts = wrong != VERIFY_PRIMARY && standby_digests(v);
+    v->distrusts_primary |= wrong != VERIFY_STANDBY;
+    q.distrusts = wrong != VERIFY_PRIMARY;
     return q.distrusts ? ask(v, &q, &ignored) : 0;
 }
 

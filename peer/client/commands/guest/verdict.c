@@ -263,10 +263,6 @@ static void note_agent(const struct verdict_memory *m, struct guest_verdict *v)
     else if (!m->has_agent)
         SAY(note(v), "It has no agent that tells whether programs wait for memory or a disk: "
                      "install violin-guest.");
-    else if (!strcmp(m->hold_scope, "untold"))
-        SAY(note(v),
-            "Its agent doesn't say what it holds back, so it is offered no memory ahead: upgrade "
-            "violin-guest.");
     else if (is_ballooned && !strcmp(m->hold_scope, "nothing"))
         SAY(note(v), "Its agent can hold nothing back, so a sudden job may be killed before memory "
                      "arrives. Holds are switched off, or it lacks cgroup v2.");

@@ -41,7 +41,7 @@ static void describe(struct daemon *d, const struct hv_guest *g, struct details_
         x->stall_pct = v.stall_pct;
         x->refault_kb_s = v.refault_kb_s < UINT32_MAX ? v.refault_kb_s : UINT32_MAX;
         x->kills = v.kills;
-        x->tells_holds = v.has_agent && g->report.pressure.hold_scope != HOLD_UNTOLD;
+        x->tells_holds = v.has_agent;
         x->holds = g->report.pressure.holds;
         x->held_ms = g->report.pressure.held_ms;
     }

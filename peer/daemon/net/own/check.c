@@ -10,7 +10,7 @@
 
 #define ANSWER_TIME  (4 * VI_SEC)  /* for the question, its repetitions and the echo */
 #define AGAIN        (2 * VI_SEC)  /* after an echo that didn't come */
-#define NOBODY       (30 * VI_SEC) /* nobody could be asked, or it runs a release without echoes */
+#define NOBODY       (30 * VI_SEC) /* nobody could be asked */
 #define GOOD_FOR     (10 * VI_MIN)
 #define MISSES       3
 #define ECHOES_APART (20 * VI_MSEC) /* so this host sends at most 50 echoes a second */

@@ -349,7 +349,6 @@ static void test_hosts_know_whether_it_was_ordered(void **state)
     (void)state;
     assert_ordered(ballot_of_an_order(), true);
     assert_ordered(ballot_of_a_decision(), false);
-    assert_ordered(1 << 16 | 0xffff, true); /* a released version leads */
 }
 
 static bool is_tried_again(uint64_t ballot)

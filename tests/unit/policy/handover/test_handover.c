@@ -248,8 +248,8 @@ static void disks_are_bounded(void **state)
         assert_int_not_equal(handover_record_decode(&r, b, (size_t)i), 0);
 }
 
-/* What is said of a guest without disks is byte by byte what the version before said. */
-static void without_disks_as_before(void **state)
+/* Messages about a guest without disks have version 1. */
+static void without_disks(void **state)
 {
     struct handover_effect fx;
     (void)state;
@@ -473,7 +473,7 @@ static void records_there_and_back(void **state)
     strcpy(h.why, "because");
     n = handover_record_encode(&h, HANDOVER_DEST_OWNED, b, HANDOVER_RECORD_MAX);
     assert_true(n > 0);
-    assert_int_equal(b[0], 0x9a); /* ten fields, version 1: as the previous release wrote it */
+    assert_int_equal(b[0], 0x9a); /* ten fields, version 1 */
     assert_int_equal(b[1], 1);
     memset(&r, 0, sizeof r);
     assert_int_equal(handover_record_decode(&r, b, (size_t)n), 0);
@@ -589,7 +589,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_disk_goes_with_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_mirror_without_progress, set_up, tear_down),
         cmocka_unit_test_setup_teardown(disks_are_bounded, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(without_disks_as_before, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(without_disks, set_up, tear_down),
         cmocka_unit_test_setup_teardown(refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nobody_answers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(lease_runs_out, set_up, tear_down),

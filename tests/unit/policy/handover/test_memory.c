@@ -82,7 +82,7 @@ static void the_reason_is_the_cause(void **state)
     assert_string_equal(last[HANDOVER_FX_STATE].why, "its memory was changed");
 }
 
-/* As with a destination of the previous release, or when both were lost: it is asked once more, and
+/* When both were lost, it is asked once more, and
  * then goes on without. */
 static void memory_was_not_heard_of(void **state)
 {
@@ -106,7 +106,7 @@ static void memory_was_not_heard_of(void **state)
     domain(1, 21, false, true, false);
     tell(1, HANDOVER_EV_PERSISTED, 0);
     restored = last[HANDOVER_FX_SEND];
-    assert_int_equal(restored.data[0], 0x93); /* three fields, as the previous release says it */
+    assert_int_equal(restored.data[0], 0x93); /* three fields: it says nothing of its memory */
     message(0, &id[1], &restored);
     assert_int_equal(taken[HANDOVER_FX_HV], 0);
     assert_int_equal(taken[HANDOVER_FX_SEND], 2); /* MEMORY, RENEW */

@@ -40,7 +40,7 @@ static void test_sharing_is_no_shortage(void **unused)
     (void)unused;
 
     peer(4, 380);
-    peer(0, 380); /* of an earlier release */
+    peer(0, 380); /* its cores aren't known */
     ph_open(&h);
     assert_int_equal(run_answering(200), 0);
     assert_false(policy_unrelieved(h.p, &shortage));

@@ -210,13 +210,12 @@ static void test_summary_both_ways(void **unused)
     assert_int_equal(policy_summary_decode(&got, b, (size_t)n), 0);
     assert_true(got.lasting_known && got.packs && got.draining && !got.observes);
     assert_true(got.lasting_pct == 250 && got.spread_pct >= 41 && got.spread_pct <= 51);
-    assert_true(b[0] == 0x9a &&
-                b[1] == 1); /* ten fields of version 1, as the version before demands */
+    assert_true(b[0] == 0x9a && b[1] == 1); /* ten fields of version 1 */
     l.spread_pct = 1e6;
     n = policy_summary_encode(&l, b, sizeof b);
     assert_int_equal(policy_summary_decode(&got, b, (size_t)n), 0);
     assert_true(got.spread_pct == 150);
-    l.lasting_known = false; /* as the version before writes it */
+    l.lasting_known = false;
     n = policy_summary_encode(&l, b, sizeof b);
     assert_int_equal(policy_summary_decode(&got, b, (size_t)n), 0);
     assert_true(!got.lasting_known && got.entitled_pct == 200 && got.lasting_pct == 0 &&

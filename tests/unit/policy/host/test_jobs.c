@@ -221,7 +221,7 @@ static void a_busy_guest_goes_to_a_much_faster_host(void **unused)
 {
     (void)unused;
     peer(0, 2200);
-    peer(0, 0); /* of a released version */
+    peer(0, 0); /* its speed isn't known */
     busy(1, 4);
     ph_open(&h);
     assert_int_equal(run_answering(10 * MINUTE), 0);

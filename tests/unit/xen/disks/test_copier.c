@@ -60,18 +60,6 @@ static void a_thin_copy_takes_no_room_for_zeros(void **state)
     assert_true(zeros_is_sparse(two.path[OTHER]));
 }
 
-static void an_earlier_release_gets_its_zeros_as_bytes(void **state)
-{
-    (void)state;
-    make_thin_disk();
-    scribble(OTHER, OTHER, 0, 8 * MIB, false);
-    two.earlier_release = true;
-    assert_true(copy(false) >= two.size);
-
-    scribble(OWN, OWN, MIB, DISK_BLOCK, false);
-    assert_in_range(copy(true), DISK_REGION_BYTES, DISK_REGION_BYTES + HEADS);
-}
-
 /* Every third region differs then. */
 static void a_return_trip_costs_the_blocks_that_have_changed(void **state)
 {
@@ -155,8 +143,7 @@ static void any_disk_arrives_on_any_copy(void **state)
                      !vi_rng_below(&two.rng, 3));
         }
         two.thin = seed & 1;
-        two.earlier_release = seed % 5 == 0;
-        two.key_first = seed & 4 && !two.earlier_release;
+        two.key_first = seed & 4;
         (void)copy(seed & 2);
         remove_files(state);
     }
@@ -313,7 +300,6 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(zeros_are_not_sent_and_replace_what_was_there, remove_files),
         cmocka_unit_test_teardown(a_thin_copy_takes_no_room_for_zeros, remove_files),
-        cmocka_unit_test_teardown(an_earlier_release_gets_its_zeros_as_bytes, remove_files),
         cmocka_unit_test_teardown(a_return_trip_costs_the_blocks_that_have_changed, remove_files),
         cmocka_unit_test_teardown(the_key_may_come_before_any_batch, remove_files),
         cmocka_unit_test_teardown(any_disk_arrives_on_any_copy, remove_files),

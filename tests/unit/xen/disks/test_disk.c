@@ -374,7 +374,7 @@ static void what_could_not_be_written_once_is_no_whole_copy(void **state)
     assert_int_equal(end_serving(&s), VI_EIO);
 }
 
-/* The mirror of an earlier release would write it over the true copy. */
+/* A mirror whose own disk fails could write it over the true copy. */
 static void an_incomplete_copy_is_not_read(void **state)
 {
     struct serving s;

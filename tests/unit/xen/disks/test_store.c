@@ -369,7 +369,7 @@ static void a_copy_keeps_the_sector_size_of_its_source(void **state)
     disk_store_plain_files(s);
     assert_int_equal(disk_store_make(s, &out, &a, "web", 64, false, why, sizeof why), 0);
     assert_true(disk_record_encode(disk_store_find(s, &a), text, sizeof text) > 0);
-    assert_null(strstr(text, "sector-size")); /* an earlier release can read it */
+    assert_null(strstr(text, "sector-size"));
     assert_int_equal(disk_store_set_sector_size(s, &back, &a, 4096, why, sizeof why), VI_ENOTFOUND);
     assert_int_equal(disk_store_set_sector_size(s, &out, &a, 4096, why, sizeof why), 0);
     assert_int_equal(disk_store_own(s, &out, &a, 2, why, sizeof why), 0);

@@ -479,7 +479,7 @@ static const struct play {
     {"not resuming: the standby has rebooted", reboot_standby, ALL, 1},
     {"not resuming: the owner has rebooted", reboot_owner, ALL, 1},
     {"not resuming: another standby had a later hold", hold_with_another, ALL, 1},
-    {"not resuming: an earlier release has made the hold", hold_without_token, ALL, 1},
+    {"not resuming: the hold has no token", hold_without_token, ALL, 1},
     {"not resuming: the release was cut short", cut_release_short, ALL, 1},
     {"not resuming: somebody has cleared the counts", clear_counts, ALL, 1},
 };

@@ -26,7 +26,7 @@ static struct {
     size_t size;
     char path[2][40], why[200];
     int file[2], hashes[2], served;
-    bool thin, earlier_release;
+    bool thin;
     bool key_first; /* no hash is told before the key is made */
     struct vi_rng rng;
     struct disk_damage damage;
@@ -70,31 +70,11 @@ static inline void scribble(int first, int last, size_t at, size_t len, bool zer
     free(data);
 }
 
-/* It knows only nbd's commands, and ignores flags. */
-static inline int serve_as_earlier_release(int fd)
-{
-    uint8_t head[DISK_REQUEST_SIZE], reply[DISK_REPLY_SIZE];
-    struct disk_request q;
-
-    while (file_read_all(fd, head, sizeof head) && !disk_request_decode(&q, head, two.size) &&
-           q.command <= DISK_FLUSH) {
-        if (q.command == DISK_DISCONNECT)
-            return 0;
-        disk_reply_encode(reply, q.handle, 0);
-        if (!file_read_all(fd, two.received, q.length) ||
-            !file_write_all_at(two.file[OTHER], two.received, q.length, q.offset) ||
-            !file_send_all(fd, reply, sizeof reply))
-            break;
-    }
-    return VI_EIO;
-}
-
 static inline void *serve(void *arg)
 {
     char why[200];
 
-    two.served = two.earlier_release ? serve_as_earlier_release(two.line.there)
-                                     : disk_serve(two.line.there, &two.to, why, sizeof why);
+    two.served = disk_serve(two.line.there, &two.to, why, sizeof why);
     shutdown(two.line.there, SHUT_RDWR);
     return arg;
 }

@@ -210,7 +210,7 @@ static void test_read(void **unused)
     assert_non_null(strstr(why, "`altp2m`"));
 }
 
-/* The line is for the previous release only. */
+/* The line tells the hypervisor nothing. */
 static void test_several_environments(void **unused)
 {
     struct hv_description d = guest(HV_PVH, HV_OPTION_ENVIRONMENTS "\ntsc_mode=native\n");

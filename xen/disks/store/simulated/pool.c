@@ -3,8 +3,8 @@
  *
  * Its volumes are sparse files in the folder, where the links to real ones would be. The sticky bit
  * tells them from the folder's own files: Linux ignores it on a file, and it follows each rename
- * and link that the store makes. A snapshot is a copy. Those of earlier releases lack the bit, as
- * their disks do, and stay usable outside the pool. */
+ * and link that the store makes. A snapshot is a copy. Snapshots and disks without the bit stay
+ * usable outside the pool. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -132,9 +132,6 @@ static void it_says_what_it_cannot_know(void **unused)
     strcpy(f.memory.hold_scope, "nothing");
     assert_verdict(CAUSE_NOTHING, "");
     assert_has(v.notes[0], "can hold nothing");
-    strcpy(f.memory.hold_scope, "untold");
-    assert_verdict(CAUSE_NOTHING, "");
-    assert_has(v.notes[0], "upgrade violin-guest");
 
     f.memory.has_agent = false;
     f.memory.used_mib = 40000;

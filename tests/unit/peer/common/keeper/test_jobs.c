@@ -81,7 +81,7 @@ static void test_no_job_takes_a_guests_turn_to_move(void **state)
             assert_non_null(strchr("WR", sign_of(JOB_ENV_MOVE, kind)));
 }
 
-static void test_released_errors_stay(void **state)
+static void test_documented_errors(void **state)
 {
     (void)state;
     assert_int_equal(job_error(JOB_BACKUP, JOB_BACKUP, JOB_IS_REFUSED), VI_EEXIST);
@@ -96,7 +96,7 @@ int main(void)
         cmocka_unit_test(test_other_guests_and_disks_are_free),
         cmocka_unit_test(test_no_stop_waits),
         cmocka_unit_test(test_no_job_takes_a_guests_turn_to_move),
-        cmocka_unit_test(test_released_errors_stay),
+        cmocka_unit_test(test_documented_errors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

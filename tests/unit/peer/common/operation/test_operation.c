@@ -437,7 +437,6 @@ static void test_a_reboot_across_a_power_cut(void **unused)
     answer("guest.show", "{'state': 'running', 'domid': 1, 'boot_id': 'a'}");
     answer("guest.reboot", "{'domid': 1, 'boot_id': 'a'}");
     answer("guest.show", "{'state': 'running', 'domid': 1, 'boot_id': 'a'}");
-    answer("guest.show", "{'state': 'running', 'domid': 1}"); /* an earlier release */
     answer("guest.show", "{'state': 'running', 'domid': 1, 'boot_id': 'b'}");
     has_ended(0, 0, 2);
 }

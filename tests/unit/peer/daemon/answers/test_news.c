@@ -115,8 +115,7 @@ static void test_largest(void **unused)
     assert_true(news_page_encode(&p, b, BODY) > 0);
 }
 
-/* Earlier releases refuse unknown kinds and fields, so a takeover differs from an arrival only in
- * the bool that they read as `undecided`. */
+/* A takeover differs from an arrival only in the bool that other kinds have for `undecided`. */
 static void test_takeover_is_an_arrival(void **unused)
 {
     struct news_page p = {.n = 1, .item = {item(NEWS_ARRIVED, 1)}};

@@ -54,7 +54,7 @@ static void test_each_part_fits_and_damage_shows(void **state)
 
         assert_non_null(env_part_name(part));
         assert_true(n > 0 && !env_change_decode(&back, b, len) && same_key(&c.is, &back.is));
-        /* Every release looks for these two among all stored records. */
+        /* The daemon looks for these two among all stored records. */
         assert_true(env_definition_decode(&(struct env_definition){0}, b, len));
         assert_true(env_rules_decode(&(struct env_rules){0}, b, len));
 

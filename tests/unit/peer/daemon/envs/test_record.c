@@ -110,7 +110,7 @@ static void test_lists(void **unused)
         for (unsigned k = 0; k < i; k++)
             assert_false(vi_id_equal(&key[i], &key[k]));
     }
-    assert_true(vi_id_equal(&key[0], &peer)); /* as in the previous release */
+    assert_true(vi_id_equal(&key[0], &peer));
 }
 
 static void test_bridge_names(void **unused)

@@ -159,7 +159,7 @@ static void a_failed_migration_leaves_nothing(void **unused)
     assert_string_equal(list().gain[0].domain, "");
 }
 
-static void a_source_of_an_earlier_release_tells_nothing(void **unused)
+static void the_report_of_the_source_is_lost(void **unused)
 {
     (void)unused;
     report(GAIN_CAME, "earth", 0, 0);
@@ -331,7 +331,7 @@ int main(void)
         cmocka_unit_test_setup(the_slowest_guest_may_be_on_another_host, reset),
         cmocka_unit_test_setup(an_order_voids_what_the_policy_has_expected, reset),
         cmocka_unit_test_setup(a_failed_migration_leaves_nothing, reset),
-        cmocka_unit_test_setup(a_source_of_an_earlier_release_tells_nothing, reset),
+        cmocka_unit_test_setup(the_report_of_the_source_is_lost, reset),
         cmocka_unit_test_setup(an_announcement_is_for_the_next_move_to_another_domain, reset),
         cmocka_unit_test_setup(a_refused_or_old_announcement_is_void, reset),
         cmocka_unit_test_setup(it_waits_while_guests_migrate, reset),

@@ -30,7 +30,6 @@ static void hashes_and_names(void **unused)
     assert_true(image_name_valid("debian-12.3_root+x"));
     assert_true(image_name_valid("Debian 12 f\u00fcr B\u00fcros (2).img"));
     assert_true(image_name_valid("\u00fcbung.img"));
-    assert_false(image_name_plain("Debian 12.img"));
     assert_false(image_name_valid("B\xfcro.img")); /* not UTF-8 */
     assert_false(image_name_valid("a\xc2\x85"));
     assert_false(image_name_valid("a "));

@@ -59,7 +59,7 @@ static void idle_vcpus_count_but_not_twice_in_a_migration(void **state)
     assert_int_equal(sample(&s, VI_MIN).vcpu_s, 0);
 }
 
-static void a_row_of_an_earlier_release_lacks_vcpus(void **state)
+static void a_stored_row_may_lack_vcpus(void **state)
 {
     /* An id, three names, 1 s of CPU, 10 MiB s of memory, and no disk. */
     static const uint8_t stored[] = "\x97\xc4\x10ghijklmnopqrstuv\xa1n\xa1h\xa0"
@@ -128,7 +128,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(counters_begin_anew_with_each_domain),
         cmocka_unit_test(idle_vcpus_count_but_not_twice_in_a_migration),
-        cmocka_unit_test(a_row_of_an_earlier_release_lacks_vcpus),
+        cmocka_unit_test(a_stored_row_may_lack_vcpus),
         cmocka_unit_test(a_span_is_divided_at_midnight),
         cmocka_unit_test(the_largest_records_fit_and_damaged_ones_do_no_harm)};
     return cmocka_run_group_tests(tests, NULL, NULL);
