@@ -364,10 +364,11 @@ bool gossip_record_get(const struct gossip *g, uint8_t kind, const struct vi_id 
     X(rx_version)                                                                                  \
     X(rx_unknown)                                                                                  \
     X(rx_forged)                                                                                   \
-    X(rx_stale) X(probes) X(probes_failed) X(indirect) X(relays) X(relays_full) X(suspected)       \
-        X(refuted) X(died) X(self_accused) X(aside) X(guard_lag) X(guard_silence) X(syncs)         \
-            X(syncs_different) X(records_refused) X(records_full) X(members_full) X(seeds_full)    \
-                X(sends_dropped) X(no_memory)
+    X(rx_stale)                                                                                    \
+    X(probes) X(probes_failed) X(indirect) X(relays) X(relays_full) X(suspected) X(refuted)        \
+        X(died) X(self_accused) X(aside) X(guard_lag) X(guard_silence) X(syncs) X(syncs_different) \
+            X(records_refused) X(records_full) X(members_full) X(seeds_full) X(sends_dropped)      \
+                X(no_memory)
 struct gossip_counters {
 #define X(name) uint64_t name;
     GOSSIP_COUNTERS(X)

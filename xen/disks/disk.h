@@ -346,10 +346,8 @@ void disk_copy_end(struct disk_copy *c);
 /* Has this host's storage failed a request of the guest or of the copy? Also after its end. */
 bool disk_copy_met_failure(const struct disk_copy *c);
 
-/* For a copy that holds, one more thread may call these three until disk_copy_end(). */
+/* For a copy that holds, one more thread may call these two until disk_copy_end(). */
 
-/* Was this in the standby's answer to DISK_FLAG_HELLO? */
-bool disk_copy_knows(const struct disk_copy *c, uint32_t what);
 /* Writes or reads whole sectors at the standby alone. data has the alignment DISK_SECTOR_MAX. */
 bool disk_copy_pass(struct disk_copy *c, bool writes, uint8_t *data, size_t len, uint64_t at);
 bool disk_copy_flush(struct disk_copy *c);

@@ -2,6 +2,7 @@
 #include "peer/daemon/net/internal.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
@@ -36,13 +37,26 @@ bool net_gate_channel(struct daemon *d, const struct vi_id *from, unsigned chann
     return passes(d, from, senders_of_channel(channel), "channel", channel);
 }
 
+/* For tests/net/test_refusals.py: the file that VIOLIN_CALLS_FAIL names says what all calls get. */
+static int injected_error(void)
+{
+#ifdef VIOLIN_FAULTS
+    const char *path = getenv("VIOLIN_CALLS_FAIL");
+    char word[16];
+
+    if (path && file_read_text(path, word, sizeof word))
+        return strcmp(word, "unknown") ? VI_EREFUSED : VI_EUNSUPPORTED;
+#endif
+    return 0;
+}
+
 /* Only a member is told that this host doesn't know a call: see call_failure_text(). */
 int net_gate_call(struct daemon *d, const struct vi_id *from, unsigned method)
 {
     unsigned who = senders_of_call(method);
 
     if (passes(d, from, who, "call", method))
-        return 0;
+        return injected_error();
     return !who && net_is_member(d, from) ? VI_EUNSUPPORTED : VI_EREFUSED;
 }
 

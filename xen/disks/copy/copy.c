@@ -303,11 +303,6 @@ bool disk_copy_ask(struct disk_copy *c, const struct keep_question *q)
     return sender_knows(c->sender, DISK_KEEPS_SNAPSHOTS) && ask_by_sender(c, q);
 }
 
-bool disk_copy_knows(const struct disk_copy *c, uint32_t what)
-{
-    return c->hold ? c->known & what : sender_knows(c->sender, what);
-}
-
 bool disk_copy_pass(struct disk_copy *c, bool writes, uint8_t *data, size_t len, uint64_t at)
 {
     if (c->hold)
