@@ -14,7 +14,7 @@
 /* Beyond half of either bound, only flows that have less than this get more. So a stream leaves
  * room for conversations. */
 #define HELD_FLOW_BYTES (128u << 10)
-#define HELD_FLOWS      64 /* flows that share a place count as one */
+#define HELD_FLOWS      64 /* that are counted apart; further ones share their places */
 /* TCP repeats a segment at doubling intervals, so one of them is still here after a pause of twice
  * this. */
 #define HELD_AGE (20 * VI_SEC)
@@ -23,6 +23,7 @@ struct held_frame {
     struct held_frame *next;
     vi_time at;
     uint64_t flow;
+    unsigned place; /* where it is counted; held_add() sets this */
     bool passed_on; /* by another host */
     bool from_tap;
     struct vnet_frame layers;
@@ -32,7 +33,10 @@ struct held_frame {
 
 struct held { /* set it to zero before use, and then `host_bytes` */
     size_t *host_bytes, bytes;
-    uint32_t flow_bytes[HELD_FLOWS];
+    struct held_place {
+        uint64_t flow;
+        size_t bytes; /* 0: it is free */
+    } place[HELD_FLOWS];
     struct held_list {
         struct held_frame *first, *last;
     } passed_on, direct;

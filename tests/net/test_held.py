@@ -109,11 +109,11 @@ def a_flood_is_bounded():
         with suspended(h2, h1):
             wait_for("some are lost", lambda: flood.send("g2", 2000, size=1400) or counter(h2, "held_lost"))
             before = counter(h2, "held")
-            for _ in range(4):  # a flow may share its place with the flood
+            for _ in range(4):
                 talk.send("g1", 1, flows=4)
             asker.send("g3", 1)
-            wait_for("they are held", lambda: counter(h2, "held") > before + 8)
-        wait_for("the conversation's have come", lambda: sum(len(talk.came(flow)) for flow in range(4)) > 8)
+            wait_for("they are held", lambda: counter(h2, "held") > before + 16)
+        wait_for("the conversation's have come", lambda: sum(len(talk.came(flow)) for flow in range(4)) == 16)
         wait_for("the only question was answered", lambda: asker.came() == [0])
         assert 0 < len(flood.came()) * 1400 < 4 << 20
 

@@ -57,6 +57,9 @@ static void a_stream_leaves_room_for_a_conversation(void **state)
     assert_true(h.bytes > HELD_BYTES / 3);
     for (int i = 0; i < 20; i++)
         assert_true(add(&h, 1, 2, 4096, false));
+    for (uint64_t like = 1 + HELD_FLOWS; like < 10 * HELD_FLOWS; like += HELD_FLOWS)
+        assert_true(add(&h, 1, like, 60, false));
+    assert_false(add(&h, 1, 1, 60, false));
     empty(&h);
 }
 
