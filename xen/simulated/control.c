@@ -395,8 +395,22 @@ static void ignore_outcome(void *arg, int err, const char *detail)
     (void)arg, (void)err, (void)detail;
 }
 
+/* A volume that Violin can't move. */
+static int attach_local(struct sim *s, struct sim_guest *g, const char *path, const char *vdev)
+{
+    struct sim_guest_disk k = {0};
+    if (g->cfg.n_disks == sizeof g->cfg.disks / sizeof k || !sim_share_disk(&k, path))
+        return VI_EINVAL;
+
+    snprintf(k.vdev, sizeof k.vdev, "%s", vdev);
+    g->cfg.disks[g->cfg.n_disks++] = k;
+    sim_save(s, g);
+    sim_emit(s, HV_EV_CHANGED, g->domid, &g->cfg.uuid, HV_REASON_NONE);
+    return 0;
+}
+
 /* `words` is "DISK VDEV" or "DISK". Both operations change the guest before they return. */
-static int plug_disk(struct sim *s, const struct sim_guest *g, bool attaches, const char *words)
+static int plug_disk(struct sim *s, struct sim_guest *g, bool attaches, const char *words)
 {
     struct hypervisor *h = (struct hypervisor *)s;
     char name[128], vdev[16] = "", why[200];
@@ -406,7 +420,7 @@ static int plug_disk(struct sim *s, const struct sim_guest *g, bool attaches, co
     if (sscanf(words, "%127s %15s", name, vdev) < 1 || attaches != start_vdev_is_known(vdev))
         return VI_EINVAL;
     if (!s->disks || !find_disk(s, name, &id, why, sizeof why))
-        return VI_ENOTFOUND;
+        return attaches && name[0] == '/' ? attach_local(s, g, name, vdev) : VI_ENOTFOUND;
 
     int err = attaches ? h->ops->attach(h, g->domid, &g->cfg.uuid, &id, vdev, ignore_outcome, NULL)
                        : h->ops->detach(h, g->domid, &g->cfg.uuid, &id, ignore_outcome, NULL);

@@ -1,7 +1,13 @@
 /* See failed.h. */
 #include "peer/common/keeper/failed.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "peer/common/keeper/record.h"
+#include "peer/common/keeper/settings.h"
+
+#define LINE (sizeof GUEST_LACKS + VI_ID_TEXT)
 
 bool guest_disk_may_have_failed(const struct hv_guest *domain, const struct hv_disk *recorded)
 {
@@ -20,4 +26,30 @@ void guest_keep_failed_disks(const struct hv_guest *domain, const struct hv_desc
         if (had && guest_disk_may_have_failed(domain, had))
             *k = *had;
     }
+    guest_note_lacked_disks(domain, outline);
+}
+
+static const char *line_of(const struct vi_id *disk, char out[LINE])
+{
+    char id[VI_ID_TEXT];
+
+    snprintf(out, LINE, GUEST_LACKS "%s\n", vi_id_format(disk, id));
+    return out;
+}
+
+void guest_note_lacked_disks(const struct hv_guest *domain, struct hv_description *d)
+{
+    char line[LINE];
+
+    guest_drop_option(d->options, &GUEST_LACKS[1]);
+    for (const struct hv_disk *k = d->disks; k < d->disks + d->n_disks; k++)
+        if (guest_disk_may_have_failed(domain, k))
+            (void)hv_options_add(d->options, line_of(&k->id, line));
+}
+
+bool guest_lacks_disk(const struct hv_description *d, const struct vi_id *disk)
+{
+    char line[LINE];
+
+    return strstr(d->options, line_of(disk, line));
 }

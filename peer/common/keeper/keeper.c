@@ -7,6 +7,7 @@
 
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
+#include "peer/common/keeper/failed.h"
 #include "peer/common/keeper/order.h"
 #include "peer/common/keeper/standalone.h"
 
@@ -529,6 +530,18 @@ int keeper_start_later(struct keeper *k, struct kept_guest *g)
     return keeper_write(k, g);
 }
 
+static void disown_lacked_disks(struct guest_record *g)
+{
+    struct hv_description d;
+    struct vi_id id;
+
+    for (unsigned place = 0; place < GUEST_DISKS && guest_described(g, &d); place++) {
+        guest_disk_id(&g->uuid, place, &id);
+        if (guest_lacks_disk(&d, &id))
+            g->disks.sectors[place] = 0;
+    }
+}
+
 void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
 {
     struct kept_guest before = *g;
@@ -545,6 +558,8 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
         g->is.begun = true;
     }
 
+    if (want == WANT_REMOVE)
+        disown_lacked_disks(&g->is);
     g->is.want = want;
     keeper_new_start(g);
     if (!before.attended || !before.starting)

@@ -295,6 +295,19 @@ static bool follow_disks(struct daemon *d, struct kept_guest *g, const struct hv
     return done;
 }
 
+static bool follow_lacked_disks(struct daemon *d, struct kept_guest *g,
+                                const struct hv_guest *domain)
+{
+    struct hv_description was;
+    if (!guest_described(&g->is, &was))
+        return false;
+
+    struct hv_description now = was;
+    guest_note_lacked_disks(domain, &now);
+    return !strcmp(now.options, was.options) ||
+           change(d, g, (struct guest_change){GUEST_DESCRIBE, .description = &now});
+}
+
 static bool follow_list(struct daemon *d, struct kept_guest *g, const struct hv_guest *domain,
                         bool is_steady)
 {
@@ -303,6 +316,7 @@ static bool follow_list(struct daemon *d, struct kept_guest *g, const struct hv_
         return false;
 
     bool done = follow_disks(d, g, &was, domain, is_steady);
+    done &= follow_lacked_disks(d, g, domain);
     if (strcmp(was.name, domain->name) != 0) {
         const struct guest_change c = {GUEST_RENAME, .name = domain->name};
         done &= keeper_change(d->keeper, g, &c) != VI_EIO; /* `xl` allows more names than Violin */

@@ -3,6 +3,7 @@
 #include "peer/daemon/guests/internal.h"
 
 #include "peer/base/err.h"
+#include "peer/common/keeper/failed.h"
 
 /* A guest that was forgotten, until no standby could start it any more. */
 struct forgetting {
@@ -36,12 +37,15 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct guest_r
             desc.disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &desc.disks[i].id) : NULL;
         if (!k || k->record.kind != DISK_TRUE)
             continue;
+
+        bool stays = guest_lacks_disk(&desc, &k->record.id);
         vi_open_map(w);
         put_text(w, "name", k->record.name);
         put_id(w, "id", &k->record.id);
         if (k->snapshots)
             put_uint(w, "snapshots", k->snapshots);
-        put_bool(w, "made_with", guest_owns_disk(g, &k->record.id));
+        put_bool(w, "made_with", !stays && guest_owns_disk(g, &k->record.id));
+        put_flag(w, "stays", stays);
         vi_close(w);
     }
     vi_close(w);
