@@ -224,6 +224,8 @@ def another_name():
     becomes(h4, "direct")
     assert migrate("mail", h3, h4) == "br-office"
     both_ways(mail, MAIL)
+    for name in "mail", "web":
+        h4.violin("guest", "release", name)
     remove(h4, "office")
     for h in lab.hosts:
         wait_for("its interfaces are gone", lambda h=h: own[3:] not in run("ip", "-n", h.ns, "link").stdout, 60)
@@ -236,16 +238,16 @@ def removed_by_a_host_that_was_cut_off():
     h1.violin("env", "create", "again", "--bridge", "xenbr0")
     becomes(h2, "direct", "again")
     becomes(h3, "apart", "again")
-    assert migrate("web", h1, h3).startswith("vi-")
-    both_ways(web, WEB)
-    for host in (h1, h2):
-        wait_for("it knows", lambda: "host3" in host.json("env", "show", "again")["hosts"], 30)
-    h1.link(False)  # so it no longer hears of that guest, and the others do
+    h1.link(False)  # so it doesn't hear of that guest, and the others do
+    lab.guest(h2, "late", ip := "10.6.0.9", "xenbr0")
+    assert migrate("late", h2, h3).startswith("vi-")
+    both_ways(late := f"{lab.prefix}g-late", ip)
+    wait_for("it knows", lambda: "host3" in h2.json("env", "show", "again")["hosts"], 30)
     remove(h1, "again")
     h1.link(True)
     wait_for("host2 keeps it", lambda: [w for w in h2.status()["warnings"] if "still need its LAN" in w], 120)
-    both_ways(web, WEB)
-    h3.sim("destroy web")
+    both_ways(late, ip)
+    h3.sim("destroy late")
     wait_for("it goes", lambda: not h2.json("env", "list") and not h3.json("env", "list"), 90)
 
 

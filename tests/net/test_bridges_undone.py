@@ -80,6 +80,11 @@ def only_on(h):
         x["state"] in ("done", "aborted") for host in lab.hosts for x in host.json("handover", "list")), 120)
 
 
+def is_refused(h, line):
+    r = h.order(*line.split(), check=False)
+    assert r.returncode == 1 and "nobody would start web" in r.stderr, r
+
+
 def is_removed():
     wait_for("no host knows it", lambda: not any(h.json("env", "list") for h in lab.hosts))
 
@@ -97,20 +102,16 @@ def refused_during_a_migration():
 
 
 @test
-def removed_on_a_third_host():
-    """the migration ends first"""
+def refused_on_a_third_host():
+    """since nobody would start the guest again"""
     with migrating(h2, h1):
-        assert "`violin guest file GUEST --here`" in h3.violin("env", "remove", "office", "--yes").stderr
-        for h in (h1, h2):
-            wait_for(f"{h.name} has heard of it", lambda: h.json("env", "list")[0].get("removed"))
+        is_refused(h3, "env remove office --yes")
     only_on(h1)
-    is_removed()
 
 
 @test
 def root_narrows_it():
     """the agents finish with the guest, and then forget it"""
-    declare()
     with migrating(h1, h2):
         allow("none", h1, h2)
     only_on(h2)
@@ -153,33 +154,40 @@ def start_from_a_file(h):
 
 
 @test
-def a_detached_guest_is_xendomains():
+def a_guest_on_a_barred_bridge_is_xendomains():
     """also after a reboot, until its bridge is the environment's again"""
     wait_for("it is Violin's", lambda: kept_from_xendomains(h2))
-    h2.violin("env", "detach", "office")
+    is_refused(h2, "env detach office")
+    allow("none", h2)
     wait_for("it is let go", lambda: not kept_from_xendomains(h2))
     reboot(h2)
     is_left_off(h2)
 
     start_from_a_file(h2)
-    h2.violin("env", "attach", "office", "xenbr0")
+    allow("xenbr0", h2)
     wait_for("it is Violin's again", lambda: kept_from_xendomains(h2))
 
 
 @test
-def so_is_one_of_a_removed_environment():
-    """but not on a host that it has left; it can be forgotten while it runs"""
+def a_removal_waits_for_the_release():
+    """also while the guest is off, or its host is absent; the host that it has left still doesn't start it"""
     all_direct()
-    h2.order("env", "remove", "office", "--yes")
+    is_refused(h1, "env remove office --force")
+    h2.order("guest", "stop", "web")
+    is_refused(h1, "env remove office --force")
+
+    h2.stop()
+    lab.wait_members(2, [h1, h3])
+    assert "host2 is absent" in h1.order("env", "remove", "office", "--force", check=False).stderr
+    h2.start()
+    lab.wait_members(3)
+    all_direct()
+
+    h2.order("guest", "release", "web")
+    h1.order("env", "remove", "office", "--yes")
     is_removed()
     wait_for("it is let go", lambda: not kept_from_xendomains(h2))
-    reboot(h2)
-    is_left_off(h2)
-
-    start_from_a_file(h2)
-    wait_for("it is listed", lambda: web(h2).get("state") == "running")
-    h2.violin("guest", "forget", "web", "--yes")
-    assert "web" in running_on(h2) and not kept_from_xendomains(h2) and kept_from_xendomains(h1)
+    assert kept_from_xendomains(h1)
 
 
 with lab:

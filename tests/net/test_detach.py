@@ -344,11 +344,11 @@ def the_witnesses_are_silent():
     standby_of("far")
     for h in h2, h3:
         signal_all(h, signal.SIGSTOP)
-    said = order(h1, "disk detach far-1-xvdb")
+    r = h1.order("disk", "detach", "far-1-xvdb", check=False)
     kill(h1)
     for h in h2, h3:
         signal_all(h, signal.SIGCONT)
-    assert "but the guest's witnesses haven't confirmed" in said, said
+    assert r.returncode == 4 and "but the guest's witnesses haven't confirmed" in r.stdout, r
     h1.start()
     wait_for("no standby has the disk",
              lambda: all(disks(h).get("far-1-xvdb", {}).get("kind") != "standby" for h in (h2, h3)), 180)

@@ -16,8 +16,14 @@ h1.violin("image", "add", f.name)
 h1.order(*"env create shop --guests 2 --kernel vmlinuz --memory 64 --disk 1M --disk 1M".split())
 
 
-def backup():
-    said = h1.json("guest", "backup", "shop-1", f"{h1.dir}/backup.tar", "--force")["consistency"]
+def ends_with(status, line):
+    r = h1.violin(*line.split(), "--json", check=False)
+    assert r.returncode == status and ("a simulated failure" in r.stderr) == (status == 4), r
+    return json.loads(r.stdout)
+
+
+def backup(status=0):
+    said = ends_with(status, f"guest backup shop-1 {h1.dir}/backup.tar --force")["consistency"]
     with tarfile.open(f"{h1.dir}/backup.tar") as archive:
         assert json.load(archive.extractfile(archive.getmembers()[-1]))["consistency"] == said
     return said
@@ -27,8 +33,9 @@ def backup():
 def only_a_freeze_that_has_held_counts():
     for how in "no", "fails", "briefly", "yes":
         h1.sim(f"load shop-1 freezes={how}")
-        assert backup() == ("frozen" if how == "yes" else "crash-consistent"), how
-        snapshot = h1.json("guest", "snapshot", "shop-1", how)
+        status = 4 if how in ("fails", "briefly") else 0
+        assert backup(status) == ("frozen" if how == "yes" else "crash-consistent"), how
+        snapshot = ends_with(status, f"guest snapshot shop-1 {how}")
         assert snapshot.get("frozen", 0) == (how == "yes"), how
         assert ("a simulated failure" in str(snapshot.get("not_frozen"))) == (how in ("fails", "briefly")), snapshot
     history = " ".join(h1.violin("history", "shop-1").stdout.split())
@@ -36,8 +43,8 @@ def only_a_freeze_that_has_held_counts():
     assert history.count("a simulated failure") == 4, history
 
     h1.sim("load shop-2 freezes=fails")
-    said = h1.violin("env", "snapshot", "shop").stdout
-    assert "1 of 2 guest(s) had frozen" in said and "shop-2 hasn't frozen its file systems" in said, said
+    r = h1.violin("env", "snapshot", "shop", check=False)
+    assert r.returncode == 4 and "1 of 2 guest(s) had frozen" in r.stdout and "shop-2 hasn't frozen its" in r.stdout, r
 
 
 @test

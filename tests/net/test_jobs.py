@@ -137,7 +137,8 @@ def a_forced_stop_in_an_undecided_migration():
     wait_for("the source waits", lambda: g.name in str(g.call("status")["warnings"]), 120)
     kill(g.other)
 
-    assert g.host.json("guest", "stop", g.name, "--force")["undecided"]
+    r = g.host.violin("guest", "stop", g.name, "--force", "--json", check=False)
+    assert r.returncode == 1 and '"undecided":true' in r.stdout and "may still run it" in r.stderr, r
     assert g.name not in guests_of(g.host)
     error_of(g.begin("guest start {name} --json"))
 

@@ -49,7 +49,7 @@ def they_meet():
     lab.wait_members(2)
     loser = wait_for("a warning", warning_host, 120)
     loser.violin("guest", "stop", "empty-1", "--force")
-    assert "empty-1 was made twice" in apply(h1, "empty")
+    assert "empty-1 was made twice" in apply(h1, "empty", check=False)
 
     loser.violin("guest", "remove", "empty-1", "--yes")
     wait_for("all is well", lambda: not warning_host())

@@ -177,7 +177,8 @@ def a_drain_takes_them():
     others = [h for h in lab.hosts if h is not home]
     for h in others:
         h.violin("drain")
-    assert "a guest that is off: no other host may take it" in home.violin("drain", "--wait", timeout=180).stdout
+    r = home.violin("drain", "--wait", timeout=180, check=False)
+    assert r.returncode == 4 and "a guest that is off: no other host may take it" in r.stdout, r
     assert "being drained" in fails(h1, "migrate", "shop-1", first.name)
     first.violin("undrain")
     home.violin("drain", "--empty", timeout=180)

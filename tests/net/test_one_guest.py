@@ -161,7 +161,7 @@ def beside_xl_and_nodes():
     said(f"guest create hut {SMALL} --env farm --off")
     said("guest rename hut shed")
     wait_for("both names are left out", lambda: {"hut", "shed"} <= left_out_by_xendomains())
-    assert "still run: barn." in said("env stop farm") and "stay off: shed." in said("env start farm")
+    assert "still run: barn." in said("env stop farm", 4) and "stay off: shed." in said("env start farm")
 
     said("env lock farm")
     assert "leaves farm and its lock" in edit("shed", "vif = ['bridge=office']")
@@ -226,7 +226,7 @@ def an_edit_waits_for_the_next_start():
         said(f"guest set {name} --memory 72")
         said(f"disk create {name}-more 1M", on=host)
         text = re.sub(".*vdev=xvdb.*", f"'{name}-more,,xvdc'", config(name)).replace("= 72", "= 96")
-        answer = said(f"guest edit {name}", input=text + "vif += ['bridge=sandbox']; localtime = 1")
+        answer = said(f"guest edit {name} --yes", input=text + "vif += ['bridge=sandbox']; localtime = 1")
         assert "next start: memory, localtime, disk, vif" in answer and f"has {name}-more as xvdc" in answer, answer
         edited, domid = config(name), guests_of(host)[name]["domid"]
 

@@ -205,7 +205,8 @@ def guests_that_are_no_nodes():
     said = sshd.ssh(dan, "start").stderr
     assert "`start trial`" in said and "mixed-1" not in said and not lab.where("trial"), said
     owner("start trial", dan)
-    assert "`stop trial`" in sshd.ssh(dan, "stop").stderr and not lab.where("mixed-1")
+    r = sshd.ssh(dan, "stop", check=False)
+    assert r.returncode == 4 and "`stop trial`" in r.stderr and not lab.where("mixed-1"), r
     owner("stop trial", dan)
     h1.violin("env", "ungrant", "mixed")
 

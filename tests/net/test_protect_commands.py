@@ -79,7 +79,7 @@ def waits_for_a_third_host():
     """and `--wait` ends when the protection holds"""
     h3.stop()
     lab.wait_members(2, [h1, h2])
-    assert "protection waits for 3 hosts" in h1.violin("env", "protect", "shop").stdout
+    assert "protection waits for 3 hosts" in refused(h1, "env", "protect", "shop", status=4)
     stands(h2, "waits")
     says(h2, "doctor", "shop should be protected", "protection waits", "violin env protection shop")
     assert "isn't ready" in refused(h1, "env", "rehearse", "shop", "host2", "--yes")
@@ -175,7 +175,7 @@ def from_a_file():
     wait_for("its guest is protected", lambda: stands(h1, "holds", "web")["guests"])
     assert not apply("protect = true\nwitnesses = 3\n") and not apply("")
     assert apply("protect = disks\n", "--check") and ordered(h1, "web") == "yes"
-    assert apply("protect = yes\nwitnesses = 5\n")
+    assert "only 3 hosts" in refused(h1, "env", "apply", "-", input=web + "protect = yes\nwitnesses = 5\n", status=4)
     says(h1, "env protection web", "only 3 hosts can be witnesses")
     assert apply("protect = no\n")
     stands(h1, "off", "web")

@@ -278,10 +278,10 @@ def or_the_command_says_so():
     others = [h for h in lab.hosts if h is not owner]
     for h in others:
         signal_all(h, signal.SIGSTOP)
-    said = order(owner, "guest set till --memory 80")
+    r = owner.order(*"guest set till --memory 80".split(), check=False)
     for h in others:
         signal_all(h, signal.SIGCONT)
-    assert "its standby hasn't confirmed" in said, said
+    assert r.returncode == 4 and "its standby hasn't confirmed" in r.stderr, r
 
 
 part("disks")

@@ -74,7 +74,7 @@ def hosts_retire():
     before = bill()
     assert len(before) == 3 and all(before.values()), before
     h3.stop()
-    assert "host3" in fails("usage --strict") and "no environment `bd`" in do("usage bd").stderr
+    assert "host3" in fails("usage") and "no environment `bd`" in fails("usage bd")
     assert "copied from it before" in do("revoke host3 --yes").stderr
     assert bill() == before, (bill(), before)
 

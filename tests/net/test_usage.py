@@ -130,11 +130,13 @@ def an_absent_host_is_named_and_names_stay_text():
     h2.stop()
     for name in ODD:
         h1.violin("env", "create", name, "--guests", "1", "--kernel", "vmlinuz", "--memory", "64", timeout=120)
-    r = h1.violin("usage", "--csv")
+    r = h1.violin("usage", "--csv", check=False)
     assert {row["environment"] for row in csv.DictReader(r.stdout.splitlines())} == {"db", *("'" + n for n in ODD)}
-    assert "host2 is absent" in r.stderr, r.stderr
-    assert "host2: it is" in h1.violin("history", "--all").stderr
-    assert len(h1.violin("usage", "--by", "domain").stdout.splitlines()) == 2
+    assert r.returncode == 1 and "host2 is absent" in r.stderr, r
+    for line in "history --all", "image list --all --json", "operation list --all":
+        r = h1.violin(*line.split(), check=False)
+        assert r.returncode == 4 and "host1" in r.stdout and "host2: it is" in r.stderr, r
+    assert len(h1.violin("usage", "--by", "domain", check=False).stdout.splitlines()) == 2
 
 
 part("repeated")

@@ -38,7 +38,7 @@ HARMLESS = {
         env unlock, env grant, env ungrant, env allow, env attach, env detach, env limit, env rule, env priority,
         env memory, env migration, env protect""",
     "It starts, stops or moves something, and all disks keep their data.": """
-        peer, wake, drain, undrain, clear, guest stop, guest reboot, guest eject, guest edit, guest release,
+        peer, wake, drain, undrain, clear, guest stop, guest reboot, guest eject, guest release,
         env start, env stop, env move, disk grow, disk move, disk attach, disk detach""",
     "It ends work that hasn't taken effect.": "operation cancel, handover cancel, env cancel, image cancel",
     "It refuses a file that exists, and its `--force` has no other meaning than yes.": "guest backup"}
@@ -57,6 +57,7 @@ OF_GUESTS = {
     "disk remove spare": "all data of the disk spare",
     "image remove unused": "image unused",
     "guest apply {dir}/new.cfg {dir}/mail.cfg": "mail-disk1 from mail",
+    "guest edit news --file {dir}/news.cfg": "news-disk1 from news",
     "guest remove mail": "configuration of mail",
     "guest remove single --disks": "single-xvda",
     "guest forget old": "configuration of old",
@@ -284,10 +285,11 @@ def guests_disks_and_images():
            "image add " + write(lab, "unused", "an image"),
            f"guest create single --env office {SMALL} --disk 1M --off", f"guest create old --env office {SMALL} --off")
         do(h2, f"guest create far --env office {SMALL} --disk 1M --off")
-        for name in "new", "mail":
+        for name in "new", "mail", "news":
             write(lab, f"{name}.cfg",
                   f"name='{name}'\ntype='pvh'\nkernel='vmlinuz'\nmemory=64\nvif=['bridge=office']\n")
-        do(h1, f"guest apply {lab.dir}/mail.cfg --off", "guest add-disk mail 1M")
+        for name in "mail", "news":
+            do(h1, f"guest apply {lab.dir}/{name}.cfg --off", f"guest add-disk {name} 1M")
         write(lab, "web.env", 'name = web\nguests = 4\nkernel = vmlinuz\nmemory = 64\ndisk = {"1M"}\n')
         scribble(h1, "web-1-xvda")
         scribble(h1, "web-2-xvda")

@@ -5,6 +5,7 @@ import re
 from stage import Program, clock
 
 LONGEST = 330  # seconds; `env move` may wait for four minutes
+PARTLY = 4  # the exit status if a part of the job is missing
 REMARKS = re.compile("^violin: warning: |; waiting for it|, where the others are$")
 
 
@@ -19,7 +20,8 @@ class Command:
 
     def end(self):
         self.status, self.output, ended = self.program.end()
-        self.hung, self.ok, self.took = self.status is None, self.status == 0, ended - self.began
+        self.hung, self.took = self.status is None, ended - self.began
+        self.ok = self.status in (0, PARTLY)  # It was carried out.
 
         lines = self.output.strip().splitlines()
         self.said = " | ".join(line for line in lines if line.startswith("violin: ") or line in lines[-2:])[-900:]

@@ -2,6 +2,7 @@
 import re
 
 from aftermath import Abroad, Disagreement, Moves, OutOfTouch, Protection, Unknown
+from command import PARTLY
 from jobs import TABLE
 from model import AWAY, allows
 from stage import call, clock
@@ -21,8 +22,9 @@ UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do s
           "|how it ended isn't known|isn't known how this has ended|see how far it has got| partial: remove it"
           "|the migration is undecided")
 
-# The command has succeeded, and warns that a failover may undo it.
+# The command was carried out, and says that a failover may undo it.
 UNCONFIRMED = "ha(s|ve)n't confirmed"
+MISSING = f"{UNCONFIRMED}|still run:|isn't compared|isn't protected yet"
 
 
 class Case:
@@ -79,8 +81,12 @@ class Case:
 def complaint(case):
     """What is wrong with the way in which the command has ended, or None."""
     command = case.command
-    if command.ok or case.is_a("xl "):
+    if case.is_a("xl "):
         return None
+    if command.status == PARTLY:
+        return None if rightly_falls_short(case) else "falls short without a cause"
+    if command.ok:
+        return "ends with 0, although a part is missing" if re.search(MISSING, command.said) else None
     if command.hung:
         return "never ends"
 
@@ -90,6 +96,14 @@ def complaint(case):
         return "doesn't know its outcome"
     if not any(pattern.search(command.error) and is_true(case) for pattern, is_true in REASONS):
         return "unexplained"
+
+
+def rightly_falls_short(case):
+    if "still run:" in case.command.said:
+        return case.guest(lambda guest: guest.origin != "made") or bool(case.others)
+    if "is in another domain" in case.command.said:
+        return case.is_a("env apply")
+    return outage(case)
 
 
 def is_open(case):

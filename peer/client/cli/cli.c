@@ -458,7 +458,7 @@ static bool mentions_json(int argc, char **argv)
 int cli_run(const struct cli_context *x, int argc, char **argv)
 {
     bool is_for_program = mentions_json(argc, argv);
-    int err = run_line(x, argc, argv, &is_for_program);
+    int err = cli_exit_status(run_line(x, argc, argv, &is_for_program));
 
     if (err && is_for_program)
         cli_error_as_json();

@@ -12,6 +12,7 @@ enum cli_exit {
     CLI_FAILED = 1,        /* the command was refused, or could not be carried out */
     CLI_USAGE = 2,         /* the command line is wrong; nothing was asked or changed */
     CLI_NO_PEER = 3,       /* nobody answers at the control socket */
+    CLI_PARTLY = 4,        /* it was carried out, but a part of its job is missing */
     CLI_CONFIGURATION = 78 /* the configuration can't work; systemd does not start the peer again */
 };
 
@@ -24,6 +25,13 @@ int cli_fail_with(int code, const char *text);
 int cli_fail_for(enum vi_reason reason, int code, const char *text);
 /* Makes a failure the latest error that its finder has printed already. */
 void cli_keep_failure(int code, const char *text);
+/* Prints what is missing of the command's job. The command goes on, but ends with CLI_PARTLY in
+ * the place of CLI_OK. */
+void cli_falls_short(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/* The same for a sentence that the command prints elsewhere. */
+void cli_keep_shortfall(const char *text);
+/* The exit status of a command that has returned `status`. */
+int cli_exit_status(int status);
 /* Returns the status, which is part of the command's answer and no failure. */
 int cli_answer_with(int status);
 /* Repeats the latest error as a line of JSON on standard error. */

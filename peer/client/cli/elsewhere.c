@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/client/cli/command.h"
 
 #define MISSING_NAMED 5
@@ -101,6 +102,16 @@ static bool follows_again(const struct cli_client *c, const char *method)
     return c->follows && !strcmp(c->follows, "guest") && !strcmp(method, "operation.start");
 }
 
+/* A change of a protected guest is complete only when a failover can't undo it. */
+static void keep_unconfirmed(const msgpack_object *result)
+{
+    for (const msgpack_object *w = NULL; cli_each(cli_get(result, "warnings"), &w);)
+        if (strstr(cli_text_of(w), PHRASE_UNCONFIRMED))
+            cli_keep_shortfall(cli_text_of(w));
+    if (cli_get(result, "why") && strstr(cli_text(result, "why"), PHRASE_PLUG_UNCONFIRMED))
+        cli_keep_shortfall(cli_text(result, "why"));
+}
+
 int cli_call(struct cli_client *c, const char *method, const struct cli_param *params,
              msgpack_object *result)
 {
@@ -114,5 +125,7 @@ int cli_call(struct cli_client *c, const char *method, const struct cli_param *p
     c->followed = finds || follows_again(c, method) ? method : NULL;
     int err = call_patiently(c, method, params, result);
     c->followed = NULL;
+    if (!err)
+        keep_unconfirmed(result);
     return err == CLI_FAILED && !c->quiet && !c->silent ? cli_print_error(c) : err;
 }

@@ -71,10 +71,12 @@ const struct manual_section manual_after[] = {
      "Memory\tRun the agent violin-report, or Xen's guest tools. Only the guest knows how much "
      "memory it uses; without reports, violin never takes memory from it."},
     {"Exit status",
-     "0\tThe command was carried out.\n"
+     "0\tAll of the command's job is done.\n"
      "1\tIt was refused, or it failed. A line on standard error says why.\n"
      "2\tThe command line is wrong. Nothing was changed.\n"
      "3\tNo peer answers at the control socket.\n"
+     "4\tIt was carried out, but not completely. What was done stays, and the output says what is "
+     "missing.\n"
      "78\tThe configuration can't work, or a file in the state directory is damaged."},
     {"Signals",
      "SIGTERM and SIGINT end `violin peer` in order: first the peer, then the agent. Guests go on "

@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/file.h"
+#include "peer/base/phrases.h"
 #include "peer/client/cli/command.h"
 #include "peer/common/operation/operation.h"
 
@@ -131,6 +132,8 @@ int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_objec
     if (err)
         return err;
 
+    if (cli_get(&r, "note") && strstr(cli_text(&r, "note"), PHRASE_STOP_UNCONFIRMED))
+        cli_keep_shortfall(cli_text(&r, "note"));
     if (cli_get(&r, "progress"))
         *last = *cli_get(&r, "progress");
     c->code = 0;

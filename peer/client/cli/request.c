@@ -19,6 +19,8 @@ static struct {
     bool is_answer; /* there is none, although the exit status isn't 0 */
 } latest_error;
 
+static char shortfalls[CLI_LOSS_MAX];
+
 int cli_error(int status, const char *fmt, ...)
 {
     va_list ap;
@@ -56,6 +58,34 @@ void cli_keep_failure(int code, const char *text)
     latest_error.code = code;
     latest_error.reason = VI_BY_CODE;
     snprintf(latest_error.text, sizeof latest_error.text, "%s", text);
+}
+
+void cli_keep_shortfall(const char *text)
+{
+    if (!strstr(shortfalls, text))
+        vi_text_item(shortfalls, sizeof shortfalls, "; ", "%.*s", CLI_TEXT_MAX, text);
+}
+
+void cli_falls_short(const char *fmt, ...)
+{
+    char text[CLI_LOSS_MAX];
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    fflush(stdout);
+    fprintf(stderr, "violin: %s\n", text);
+    cli_keep_shortfall(text);
+}
+
+int cli_exit_status(int status)
+{
+    if (status != CLI_OK || !shortfalls[0])
+        return status;
+
+    cli_keep_failure(VI_ESTATE, shortfalls);
+    return CLI_PARTLY;
 }
 
 int cli_answer_with(int status)

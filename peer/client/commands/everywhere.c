@@ -76,8 +76,7 @@ int cli_ask_each_host(struct cli_client *c, const struct args *a, const char *me
             cli_print_doubts(&r);
             round->done++;
         } else if (code != VI_ENOTFOUND) {
-            fflush(stdout);
-            cli_fail("%s: %s", all[i].name, c->error);
+            cli_falls_short("%s: %s", all[i].name, c->error);
             round->failed++;
         }
     }
@@ -114,5 +113,7 @@ int cli_everywhere(struct cli_client *c, const struct args *a, const char *metho
         return CLI_FAILED;
     if (!round.done && !round.failed)
         cli_fail_with(VI_ENOTFOUND, "no host has such an image");
+    if (round.failed && !fields)
+        cli_fail("%s is still on %u host(s), or may be", a->arg[0], round.failed);
     return round.done && (fields || !round.failed) ? CLI_OK : CLI_FAILED;
 }

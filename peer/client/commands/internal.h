@@ -130,6 +130,8 @@ void cli_add_protection(struct cli_client *c, unsigned parts);
 /* The same, only for the environment or guest of this name. */
 void cli_explain_protection(struct cli_client *c, const char *name);
 void cli_print_guest_protection(const msgpack_object *guest); /* may be NULL */
+/* The command falls short if the answer to that order says that something is missing. */
+void cli_judge_protection(const char *env, const msgpack_object *ordered);
 void cli_print_missing(const msgpack_object *env);
 
 /* obstacles.c. Prints the obstacles and pauses of n guests, whose names are under name_key, and

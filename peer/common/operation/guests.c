@@ -235,11 +235,10 @@ void op_stop(struct operation *o, const struct operation_answer *a)
         return;
     }
 
-    snprintf(o->note, sizeof o->note,
-             "warning: the migration of %s is undecided, so its other host may still run it: see "
-             "`violin handover list`",
-             o->subject);
-    op_done(o);
+    op_fail(o, VI_ESTATE,
+            "%s is destroyed on this host, but the migration is undecided, so its other host may "
+            "still run it: see `violin handover list`",
+            o->subject);
 }
 
 /* ---- reboot ---- */
@@ -351,7 +350,8 @@ static void remove_next_disk(struct operation *o)
     struct vi_items disks = vi_field_items(op_read(&o->accepted), "disks");
 
     for (unsigned n = 0; o->with_disks && vi_items_next(&disks);) {
-        if (vi_field_flag(disks.item, "made_with") || n++ < o->count)
+        if (vi_field_flag(disks.item, "made_with") || vi_field_flag(disks.item, "stays") ||
+            n++ < o->count)
             continue;
         if (o->is_stale) {
             leave_disks(o);

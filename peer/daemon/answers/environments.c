@@ -5,8 +5,11 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/locks.h"
+#include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/envs/named.h"
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/allow.h"
@@ -275,18 +278,29 @@ static bool may_be_abroad(struct daemon *d, const struct env *e, char *why, size
     return abroad_say_silent(d, e, why, cap);
 }
 
-/* To give up an existing bridge ends no guest, and only its home removes another's environment. */
-static bool concerns_guests(const struct daemon *d, const struct env *e)
+/* Only its home removes an environment, unless the federation has ended. */
+static bool is_ours(const struct daemon *d, const struct env *e)
 {
-    return e && !e->def.bridge[0] && !strcmp(e->def.home, d->me.cert.domain);
+    return e && !envs_is_foreign(d, e);
 }
 
-static bool waits_for_absent(struct daemon *d, const struct env *e)
+/* To give up an existing bridge ends no guest. */
+static bool waits_for_abroad(struct daemon *d, const struct env *e)
 {
     char why[300];
 
-    return concerns_guests(d, e) &&
-           (envs_say_absent(d, e, why, sizeof why) || may_be_abroad(d, e, why, sizeof why));
+    return is_ours(d, e) && !e->def.bridge[0] && may_be_abroad(d, e, why, sizeof why);
+}
+
+/* Only a guest's own host knows whether it is locked, or needs Violin to start. */
+static bool refuse_absent(struct daemon *d, const struct removal *order, const struct env *e)
+{
+    char why[300];
+    bool has_absent = is_ours(d, e) && envs_say_any_absent(d, e, why, sizeof why);
+
+    if (has_absent)
+        rpc_error(order->call, VI_ESTATE, "nothing of %s is removed: %s", e->def.name, why);
+    return has_absent;
 }
 
 static void remove_env(struct daemon *d, const struct removal *order)
@@ -297,7 +311,10 @@ static void remove_env(struct daemon *d, const struct removal *order)
         rpc_failed(order->call, host_job_admit_env_removal(d, &e->def.id, why, sizeof why), why))
         return;
 
-    int err = waits_for_absent(d, e) ? VI_ESTATE : envs_remove(d, order->name, why, sizeof why);
+    if (refuse_absent(d, order, e))
+        return;
+
+    int err = waits_for_abroad(d, e) ? VI_ESTATE : envs_remove(d, order->name, why, sizeof why);
     if (err == VI_ESTATE) /* it has guests; those that Violin made are removed first */
         provision_remove(d, order->call, order->name, order->force);
     else if (err)
@@ -337,6 +354,31 @@ static const struct roster_host *silent_destination(const struct roster *r)
     return NULL;
 }
 
+/* Guests stay on the bridge, but those that Violin keeps have no file of `xl` on their hosts. */
+static void give_up_bridge(const struct roster *r, const struct removal *order, const struct env *e)
+{
+    char kept[VI_SENTENCE / 2] = "", why[300], host[DAEMON_NAME];
+    const struct roster_host *silent = NULL;
+
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
+        if (row->is.needs_release || row->in_transit || row->is.status == STATUS_MIGRATING)
+            vi_text_item(kept, sizeof kept, ", ", "%s", row->is.name);
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+        if (h->reply == ROSTER_SILENT && (h->ends_trail || envs_has_host(e, &h->id)))
+            silent = h;
+
+    if (envs_may_undeclare(order->d, e, why, sizeof why))
+        rpc_error(order->call, VI_EREFUSED, "%s", why);
+    else if (kept[0])
+        rpc_error(order->call, VI_ESTATE, "nothing of %s is removed: " ENVS_RELEASE_FIRST,
+                  order->name, kept);
+    else if (silent)
+        rpc_error(order->call, VI_EAGAIN, "%s %s, and may have guests of %s: try again",
+                  roster_host_name(r, silent, host), roster_reply_text(silent->reply), order->name);
+    else
+        remove_env(order->d, order);
+}
+
 static void on_roster(struct roster *r)
 {
     struct daemon *d = r->arg;
@@ -345,8 +387,11 @@ static void on_roster(struct roster *r)
     if (rpc_failed(order->call, d->stopping ? VI_ECANCELED : 0, "the peer is stopping"))
         return;
 
-    const struct roster_host *h = unknown_participant(r, envs_by_id(d, &r->question.env));
-    if (h)
+    const struct env *e = envs_by_id(d, &r->question.env);
+    const struct roster_host *h = unknown_participant(r, e);
+    if (e && e->def.bridge[0])
+        give_up_bridge(r, order, e);
+    else if (h)
         rpc_error(order->call, VI_EAGAIN,
                   "%s has only just told of its guests of %s: try again in a moment",
                   roster_host_name(r, h, host), order->name);
@@ -365,7 +410,9 @@ static void ask_hosts(struct removal *order)
     struct daemon *d = order->d;
     const struct env *e = envs_by_name(d, order->name);
 
-    if (!concerns_guests(d, e) || waits_for_absent(d, e))
+    if (refuse_absent(d, order, e))
+        return;
+    if (!is_ours(d, e) || waits_for_abroad(d, e))
         remove_env(d, order);
     else if (!remote_ask_roster(d, &(struct roster_question){.env = e->def.id}, on_roster, order))
         rpc_busy(order->call);
@@ -376,7 +423,8 @@ void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
     struct removal *order = rpc_state(call, sizeof *order);
     uint64_t force = 0;
     if (!order || !rpc_param_text(call, "name", true, order->name, sizeof order->name) ||
-        !rpc_param_uint(call, "force", 1, &force) || !names_one(d, call, order->name))
+        !rpc_param_uint(call, "force", 1, &force) || envs_refuse_ambiguous(d, call, order->name) ||
+        !names_one(d, call, order->name))
         return;
 
     const struct env *e = envs_by_name(d, order->name);
@@ -388,7 +436,7 @@ void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
     order->call = call;
     order->force = force == 1;
 
-    if (concerns_guests(d, e) && net_awaits_members(d))
+    if (is_ours(d, e) && net_awaits_members(d))
         rpc_error(call, VI_EAGAIN,
                   "%s has only just started, and hasn't heard all hosts yet: try again",
                   d->me.name);

@@ -6,6 +6,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/envs/named.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -176,8 +177,7 @@ void answers_do_explain(struct daemon *d, struct rpc_call *call)
     else if (means == DAEMON_IS_ENV && e)
         answers_explain_env(d, call, e);
     else if (means == DAEMON_IS_ENV)
-        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
-                  name);
+        envs_refuse_name(d, call, name);
     else if (means == DAEMON_IS_GUEST && !one_guest(d, call, name, &g))
         return;
     else if (!g)

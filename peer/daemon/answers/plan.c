@@ -9,6 +9,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/envs/named.h"
 
 #define WITHOUT_MOST 16
 #define NOTES        8
@@ -404,8 +405,7 @@ static bool asked(struct daemon *d, struct question *q)
                   "a plan for an environment needs both the environment and the domain to which it "
                   "should go");
     else if (q->env[0] && !envs_by_name(d, q->env))
-        rpc_error(q->call, VI_ENOTFOUND,
-                  "there is no environment `%s`; `violin env list` shows them", q->env);
+        envs_refuse_name(d, q->call, q->env);
     else
         return true;
     return false;

@@ -40,8 +40,9 @@ struct backup_job {
     struct vi_id to;   /* SENDS, SAVES: who gets the bytes; zero: only the manifest is wanted */
     char without[DAEMON_NAME]; /* SAVES, RESTORES: disks, with commas between */
 
-    enum job_kind kind;      /* SAVES: a backup, or the round that wants its manifest */
-    struct quiesce *quiesce; /* SAVES: until the snapshots are taken */
+    enum job_kind kind;            /* SAVES: a backup, or the round that wants its manifest */
+    struct quiesce *quiesce;       /* SAVES: until the snapshots are taken */
+    const struct quiesce *thawing; /* the same, until it has thawed */
 
     /* RESTORES */
     enum restore_phase phase;

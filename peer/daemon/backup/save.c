@@ -127,7 +127,7 @@ static bool list_disks(struct backup_job *j)
 /* ---- the steps, from the last to the first ---- */
 
 /* consistency: NULL if only the manifest is wanted. */
-static void answer(struct backup_job *j, const char *consistency)
+static void answer(struct backup_job *j, const char *consistency, const char *not_frozen)
 {
     struct vi_writer *w = rpc_begin_map(j->call);
 
@@ -135,6 +135,7 @@ static void answer(struct backup_job *j, const char *consistency)
     vi_write_str(w, "manifest");
     vi_write_strn(w, j->text, j->len);
     put_text_if_any(w, "consistency", consistency);
+    put_text_if_any(w, "not_frozen", not_frozen);
     rpc_end(j->call);
     j->call = NULL;
     if (!j->awaits)
@@ -146,7 +147,7 @@ static void on_thawed(void *arg, enum consistency is)
     struct backup_job *j = arg;
 
     j->awaits--;
-    answer(j, consistency_name(is));
+    answer(j, consistency_name(is), quiesce_failure(j->thawing));
 }
 
 static void thaw(struct backup_job *j)
@@ -156,6 +157,7 @@ static void thaw(struct backup_job *j)
 
     j->awaits++;
     quiesce_end(j->quiesce, on_thawed, j);
+    j->thawing = j->quiesce;
     j->quiesce = NULL;
 }
 
@@ -273,7 +275,7 @@ static void on_disks(void *arg, int err)
     }
     j->len = (size_t)len;
     if (vi_id_is_zero(&j->to))
-        answer(j, NULL);
+        answer(j, NULL, NULL);
     else
         freeze(j);
 }

@@ -96,11 +96,11 @@ static void answer(void *arg, enum guest_spread how)
     put_text(w, "disk", c->name);
     put_text(w, "guest", c->guest_name);
     put_text(w, "why",
-             how != SPREAD_UNCONFIRMED
-                 ? ""
-                 : "the guest's witnesses haven't confirmed that. If this host fails before they "
-                   "do, the guest has its former disks, and a detached one may be removed with it: "
-                   "see `violin env protection`");
+             how != SPREAD_UNCONFIRMED ? ""
+                                       : PHRASE_PLUG_UNCONFIRMED
+                 ". If this host fails before they "
+                 "do, the guest has its former disks, and a detached one may be removed with it: "
+                 "see `violin env protection`");
     if (c->attaches)
         put_text(w, "vdev", c->vdev);
     put_text_if_any(w, "lender", c->lender);

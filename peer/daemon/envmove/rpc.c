@@ -399,8 +399,7 @@ void envmove_do_env_move(struct daemon *d, struct rpc_call *call)
         return;
     e = envs_by_name(d, name);
     if (!e)
-        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
-                  name);
+        envs_refuse_name(d, call, name);
     else if (strcmp(domain, e->def.home) && envs_check_named(d, e, name, why, sizeof why))
         rpc_error(call, VI_ENOTFOUND, "%s", why);
     else if (e->protection.on && strcmp(domain, d->me.cert.domain))

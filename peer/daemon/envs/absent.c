@@ -141,23 +141,36 @@ bool envs_find_absent_node(struct daemon *d, const struct env *e, const struct e
 
 struct counted {
     const struct env *env;
+    bool (*counts)(const struct absent_host *h);
     unsigned n;
     struct absent_host first;
 };
 
+static bool has_nodes(const struct absent_host *h)
+{
+    return h->made;
+}
+
+static bool has_guests(const struct absent_host *h)
+{
+    return h->guests;
+}
+
 static void count(void *arg, const struct absent_host *h, const struct env *e)
 {
     struct counted *c = arg;
-    if (e == c->env && h->made && c->n++ == 0)
+    if (e == c->env && (!c->counts || c->counts(h)) && c->n++ == 0)
         c->first = *h;
 }
 
-bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap)
+static bool say(struct search s, struct counted c, char *why, size_t cap)
 {
-    struct counted c = {.env = e};
     char id[VI_ID_TEXT], more[32] = "";
-    if (envs_absent(d, count, &c)) {
-        snprintf(why, cap, "%s", store_error(d->store));
+
+    s.each = count;
+    s.arg = &c;
+    if (search(s)) {
+        snprintf(why, cap, "%s", store_error(s.d->store));
         return true;
     }
     if (!c.n)
@@ -170,6 +183,18 @@ bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t ca
              "%.8s` if it is gone for good",
              c.first.name, more, vi_id_format(&c.first.id, id));
     return true;
+}
+
+bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    return say((struct search){.d = d}, (struct counted){e, .counts = has_nodes}, why, cap);
+}
+
+bool envs_say_any_absent(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    return envs_say_absent(d, e, why, cap) ||
+           say((struct search){.d = d}, (struct counted){e, .counts = has_guests}, why, cap) ||
+           say((struct search){d, .only_stopped = true}, (struct counted){.env = e}, why, cap);
 }
 
 /* ---- the warning ---- */

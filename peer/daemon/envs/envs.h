@@ -317,6 +317,8 @@ bool envs_bridge_allowed(const struct daemon *d, const char *bridge); /* by root
 int envs_may_declare(struct daemon *d, const char *bridge, char *why, size_t cap);
 /* Does a guest of it migrate from or to this host? Then why says so. */
 bool envs_say_migrating(struct daemon *d, const struct env *e, char *why, size_t cap);
+/* May it be removed, with its guests left where they are? 0, or VI_EREFUSED with why. */
+int envs_may_undeclare(struct daemon *d, const struct env *e, char *why, size_t cap);
 /* Stores which bridge this host has for the environment, or "". Returns 0 or VI_EIO. */
 int envs_bridge_set(struct daemon *d, struct env *e, const char *bridge, bool proved);
 

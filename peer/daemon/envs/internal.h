@@ -45,8 +45,6 @@ bool envs_definition_outdated(struct daemon *d, const struct env_definition *def
 void envs_bridge_load(struct daemon *d, struct env *e);
 /* The name of a guest of it that migrates from or to this host, or NULL. */
 const char *envs_migrating(struct daemon *d, const struct env *e);
-/* May it be removed, with its guests left where they are? 0, or VI_EREFUSED with why. */
-int envs_may_undeclare(struct daemon *d, const struct env *e, char *why, size_t cap);
 
 /* annex.c. `kind` is ENV_RECORD_PROTECTION or ENV_RECORD_MIGRATION. */
 struct stored_annex {

@@ -16,3 +16,8 @@ bool envs_find_guest(struct daemon *d, const struct env *e, unsigned *pos, struc
             return true;
     return false;
 }
+
+bool envs_needs_release(const struct found_guest *g)
+{
+    return g->kept && g->kept->is.origin == ORIGIN_MIGRATED && g->kept->is.want != WANT_REMOVE;
+}

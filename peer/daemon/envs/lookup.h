@@ -9,8 +9,16 @@ const struct env *envs_of_found(const struct daemon *d, const struct found_guest
 /* Goes through those of one environment, whether they run or not. *pos begins at 0. */
 bool envs_find_guest(struct daemon *d, const struct env *e, unsigned *pos, struct found_guest *out);
 
+/* Would nobody start it again if its bridge were no environment's any more? */
+bool envs_needs_release(const struct found_guest *g);
+#define ENVS_RELEASE_FIRST                                                                         \
+    "nobody would start %s again. Hand each to `xl` with `violin guest release GUEST`, or remove " \
+    "it"
+
 /* absent.c: as envs_absent(), for hosts that keep guests of an environment, of which none runs or
  * is a node. */
 int envs_absent_with_stopped(struct daemon *d, envs_absent_each *each, void *arg);
+/* As envs_say_absent(), for a host that may have any guest of e, even one that is off. */
+bool envs_say_any_absent(struct daemon *d, const struct env *e, char *why, size_t cap);
 
 #endif

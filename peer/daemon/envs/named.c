@@ -3,6 +3,13 @@
 
 #include "peer/base/err.h"
 
+void envs_refuse_name(struct daemon *d, struct rpc_call *call, const char *name)
+{
+    if (!envs_refuse_ambiguous(d, call, name))
+        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
+                  name);
+}
+
 struct env *envs_named(struct daemon *d, struct rpc_call *call)
 {
     char name[128];
@@ -11,8 +18,7 @@ struct env *envs_named(struct daemon *d, struct rpc_call *call)
         return NULL;
     e = envs_by_name(d, name);
     if (!e)
-        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
-                  name);
+        envs_refuse_name(d, call, name);
     return e;
 }
 

@@ -14,6 +14,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/common/keeper/settings.h"
+#include "peer/daemon/envs/named.h"
 
 /* Is a rather than b meant by the name that both have? */
 static bool comes_first(const struct daemon *d, const struct env *a, const struct env *b)
@@ -26,7 +27,7 @@ static bool comes_first(const struct daemon *d, const struct env *a, const struc
     return memcmp(a->def.nonce.b, b->def.nonce.b, VI_ID_SIZE) < 0;
 }
 
-struct env *envs_by_name(struct daemon *d, const char *name)
+static struct env *first_named(struct daemon *d, const char *name)
 {
     const char *at = strchr(name, '@');
     size_t n = at ? (size_t)(at - name) : strlen(name);
@@ -37,7 +38,36 @@ struct env *envs_by_name(struct daemon *d, const char *name)
         if (!found || comes_first(d, e, found))
             found = e;
     }
-    return found ? found : envs_by_bridge(d, name);
+    return found;
+}
+
+/* Another partner's environment that the same bare name could mean; or NULL. */
+static const struct env *rival_of(struct daemon *d, const struct env *e, const char *name)
+{
+    for (const struct env *o = envs_first(d); envs_is_foreign(d, e) && o; o = envs_next(d, o))
+        if (o->removed == e->removed && !strcmp(o->def.name, name) &&
+            strcmp(o->def.home, e->def.home) != 0)
+            return o;
+    return NULL;
+}
+
+struct env *envs_by_name(struct daemon *d, const char *name)
+{
+    struct env *found = first_named(d, name);
+
+    if (!found)
+        return envs_by_bridge(d, name);
+    return rival_of(d, found, name) ? NULL : found;
+}
+
+bool envs_refuse_ambiguous(struct daemon *d, struct rpc_call *call, const char *name)
+{
+    const struct env *e = first_named(d, name), *rival = rival_of(d, e, name);
+
+    if (rival)
+        rpc_error(call, VI_EEXIST, "several domains have an environment `%s`: use %s@%s or %s@%s",
+                  name, name, e->def.home, name, rival->def.home);
+    return rival;
 }
 
 bool envs_is_foreign(const struct daemon *d, const struct env *e)

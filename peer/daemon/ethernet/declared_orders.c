@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/text.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/envs/lookup.h"
 
 static const char *state_of(const struct declared *b, const struct env *e)
 {
@@ -116,12 +118,23 @@ bool ethernet_declared_trouble(struct daemon *d, vi_time now, char *out, size_t 
 /* Its guests are no longer the environment's then. */
 static int leave_bridge(struct daemon *d, struct env *e, char *why, size_t cap)
 {
+    char kept[160] = "";
+    struct found_guest found;
+
     if (envs_say_migrating(d, e, why, cap))
         return VI_ESTATE;
     if (e->expecting || (e->protection.on && e->lan.proved && e->lan.guests))
         return vi_fail(VI_ESTATE, why, cap, "guests on %s are protected or arriving: %s",
                        e->lan.bridge,
                        e->expecting ? "try again later" : "use `violin env unprotect` first");
+
+    for (unsigned pos = 0; e->lan.bridge[0] && envs_find_guest(d, e, &pos, &found);)
+        if (found.listed && envs_needs_release(&found) &&
+            !strcmp(found.listed->vifs[0].bridge, e->lan.bridge))
+            vi_text_item(kept, sizeof kept, ", ", "%s", found.name);
+    if (kept[0])
+        return vi_fail(VI_ESTATE, why, cap, "%s stays: " ENVS_RELEASE_FIRST, e->lan.bridge, kept);
+
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         if (envs_has_guest(d, e, g))
             ethernet_withdraw(d, g);

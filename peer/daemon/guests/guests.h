@@ -10,6 +10,8 @@
 
 #include "peer/daemon/provision/provision.h"
 
+#include "peer/base/phrases.h"
+
 /* ---- guests.c: the daemon's life ---- */
 
 int guests_open(struct daemon *d, char *why, size_t cap);
@@ -34,8 +36,7 @@ enum guest_spread {
     SPREAD_TAKEN        /* another host has the guest by now */
 };
 #define GUEST_UNCONFIRMED                                                                          \
-    "its standby hasn't confirmed the change, so a failover may undo it: see `violin env "         \
-    "protection`"
+    PHRASE_UNCONFIRMED ", so a failover may undo it: see `violin env protection`"
 
 /* It must stay until `done` is called, which may be at once. */
 struct guest_wait {

@@ -10,6 +10,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/envs/named.h"
 #include "peer/daemon/places/ruled.h"
 
 #define NAME_MAX_LEN 64 /* bytes of a guest's name, with NUL */
@@ -75,8 +76,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const char *name)
     if (e)
         places_names_ask(d, call, e, tell);
     else
-        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`: `violin env list` shows them",
-                  name);
+        envs_refuse_name(d, call, name);
 }
 
 void places_do_env_rules(struct daemon *d, struct rpc_call *call)

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/phrases.h"
+
 void policy_drain_add(struct drainword *w, const char *name, const char *why)
 {
     w->guests++;
@@ -21,13 +23,14 @@ static void add_guest(struct daemon *d, struct drainword *w, const struct found_
     char why[DRAINWORD_WHY], reason[HOSTVIEW_WHY];
 
     if (g->listed && envs_is_unmanaged(d, g->listed)) {
-        snprintf(why, sizeof why, "a guest that Violin doesn't manage: %s",
+        snprintf(why, sizeof why, PHRASE_UNMANAGED ": %s",
                  envs_why_unmanaged(g->listed, reason, sizeof reason));
         policy_drain_add(w, g->name, why);
     } else if (g->kept && guests_is_unlisted(d, g->kept)) {
         const char *stays = policy_off_stays(d, g->kept);
 
-        snprintf(why, sizeof why, "a guest that is off%s%s", stays ? ": " : "", stays ? stays : "");
+        snprintf(why, sizeof why, PHRASE_GUEST_IS_OFF "%s%s", stays ? ": " : "",
+                 stays ? stays : "");
         policy_drain_add(w, g->name, why);
     }
 }
@@ -43,8 +46,7 @@ void policy_drain_left(struct daemon *d, struct drainword *w)
 
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
         if (e->lan.near && e->lan.others_lack && !e->lan.others_have)
-            policy_drain_add(w, e->def.name,
-                             "a LAN that guests on other hosts reach only through this one");
+            policy_drain_add(w, e->def.name, PHRASE_ONLY_WAY_TO_LAN);
 
     for (unsigned i = 0; i < disks->n; i++)
         if (disks->disk[i].record.kind == DISK_TRUE)

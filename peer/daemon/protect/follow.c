@@ -12,6 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/common/keeper/failed.h"
+
 /* Also if this host has lost the guest, and is only just learning that. */
 static bool find_own_replica(const struct daemon *d, const struct vi_id *guest,
                              struct survive_view *v)
@@ -62,6 +64,7 @@ static bool describe(const struct protected_guest *pg, const struct found_guest 
     memset(desc->cpu_features, 0, sizeof desc->cpu_features);
     guest_drop_option(desc->options, HV_OPTION_ENVIRONMENTS);
     guest_drop_option(desc->options, &HV_OPTION_OWN_KB[1]);
+    guest_drop_option(desc->options, &GUEST_LACKS[1]); /* a standby has its own copy */
     protect_note_wait(pg->d, g->kept, desc);
     if (g->kept->settings.locked)
         (void)hv_options_add(desc->options, RECIPE_LOCK "1\n");

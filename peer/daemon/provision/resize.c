@@ -125,8 +125,7 @@ void provision_do_env_resize(struct daemon *d, struct rpc_call *call)
     } else if (surplus[0] && vi_id_parse(&confirmed, surplus)) {
         rpc_error(call, VI_EINVAL, "`%s` is not the `surplus_id` of a job", surplus);
     } else if (!e) {
-        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
-                  name);
+        envs_refuse_name(d, call, name);
     } else if (!rpc_failed(call,
                            resize(d, e, &job, (unsigned)guests, force, &confirmed, why, sizeof why),
                            why)) {

@@ -5,6 +5,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/envs/named.h"
 #include "peer/daemon/federation/abroad.h"
 
 static void order(struct daemon *d, struct rpc_call *call, const char *name,
@@ -15,8 +16,7 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
     struct vi_id job;
     int err;
     if (!e) {
-        rpc_error(call, VI_ENOTFOUND,
-                  "there is no environment `%.40s`; `violin env list` shows them", name);
+        envs_refuse_name(d, call, name);
         return;
     }
     if (strcmp(e->def.home, d->me.cert.domain)) {

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "peer/common/keeper/edited.h"
+#include "peer/daemon/envs/named.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/guests/guests.h"
 
@@ -129,7 +130,7 @@ void recovery_do_adopt(struct daemon *d, struct rpc_call *call)
     struct env_definition former;
 
     if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_name(call, "as", as, sizeof as))
+        !rpc_param_name(call, "as", as, sizeof as) || envs_refuse_ambiguous(d, call, name))
         return;
     if (!find_definition(d, name, &former)) {
         rpc_error(call, VI_ENOTFOUND,

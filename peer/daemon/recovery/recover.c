@@ -14,6 +14,7 @@
 
 #include "peer/base/text.h"
 #include "peer/common/keeper/order.h"
+#include "peer/daemon/envs/named.h"
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/guests/guests.h"
@@ -311,6 +312,9 @@ void recovery_do_recover(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "before", UINT32_MAX, &o->plan.before) ||
         !rpc_param_uint(call, "force", 1, &o->force) ||
         !rpc_param_uint(call, "check", 1, &o->check))
+        return;
+
+    if (envs_refuse_ambiguous(d, call, o->name))
         return;
 
     const struct replication *all = replicas_by_name(d, o->name);

@@ -9,6 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/envs/named.h"
 #include "peer/daemon/remote/roster.h"
 
 #define REPETITIONS_MOST 3 /* of a survey during which hosts come back */
@@ -347,7 +348,7 @@ void remote_do_guests_all(struct daemon *d, struct rpc_call *call)
 
     const struct env *e = name[0] ? envs_by_name(d, name) : NULL;
     if (name[0] && !e)
-        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`", name);
+        envs_refuse_name(d, call, name);
     else
         ask(d, call,
             &(struct roster_question){.env = e ? e->def.id : (struct vi_id){{0}},

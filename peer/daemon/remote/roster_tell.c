@@ -71,6 +71,7 @@ static void add_guests(struct daemon *d, const struct vi_id *home, const struct 
             continue;
 
         e.is_hosts_own = envs_is_foreign(d, envs_by_id(d, &e.env)) && !visitor_home(d, &g.uuid);
+        e.needs_release = envs_needs_release(&g);
         snprintf(e.name, sizeof e.name, "%s", g.name);
         roster_page_add(p, &q->after, &e);
     }

@@ -34,8 +34,10 @@ static const struct codec entry_codec = CODEC(roster_entry, CODEC_UNBOUNDED, F_T
                                                 F_ANY(roster_entry, node),
                                                 F_BOOL(roster_entry, moves_with_env),
                                                 F_OPTIONAL(F_BYTES(roster_entry, gone_to),
-                                                    F_OPTIONAL(F_BOOL(roster_entry,
-                                                                      is_hosts_own))))))),
+                                                    F_OPTIONAL(
+                                                        F_BOOL(roster_entry, is_hosts_own),
+                                                        F_OPTIONAL(F_BOOL(roster_entry,
+                                                                          needs_release)))))))),
     F_LATER));
 
 static const struct codec page_codec = CODEC(roster_page, CODEC_UNBOUNDED, F_TUPLE(

@@ -47,7 +47,8 @@ struct roster_entry {
      * and a `status` until its migration has ended.
      * The teller's own id says that the guest has ended there. */
     struct vi_id gone_to;
-    bool is_hosts_own; /* it is no visitor, although its environment is another domain's */
+    bool is_hosts_own;  /* it is no visitor, although its environment is another domain's */
+    bool needs_release; /* see envs_needs_release() */
 };
 
 struct roster_page {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/daemon/remote/choosing.h"
+#include "peer/daemon/envs/named.h"
 #include "peer/daemon/replicas/internal.h"
 
 static bool is_ready(struct daemon *d, struct rpc_call *call)
@@ -48,7 +49,8 @@ static bool find_record(struct daemon *d, struct rpc_call *call, struct replicat
 {
     char name[DAEMON_NAME];
 
-    if (!rpc_param_text(call, "env", true, name, sizeof name))
+    if (!rpc_param_text(call, "env", true, name, sizeof name) ||
+        envs_refuse_ambiguous(d, call, name))
         return false;
 
     const struct env *e = envs_by_name(d, name);

@@ -36,7 +36,8 @@ static bool has_name(const struct replication *r, const char *name)
            !strcmp(name, vi_id_format(&r->is.env, id));
 }
 
-/* The environment that has the name now comes before removed ones. */
+/* The environment that has the name now comes before removed ones. A bare name that fits
+ * those of two domains means neither. */
 struct replication *replicas_by_name(struct daemon *d, const char *name)
 {
     const struct env *e = envs_by_name(d, name);
@@ -44,10 +45,16 @@ struct replication *replicas_by_name(struct daemon *d, const char *name)
 
     if (r)
         return r;
-    LIST_FOREACH (r, &d->replicas->all, link)
-        if (has_name(r, name))
-            break;
-    return r;
+
+    struct replication *found = NULL;
+    LIST_FOREACH (r, &d->replicas->all, link) {
+        if (!has_name(r, name))
+            continue;
+        if (found && strcmp(found->is.home, r->is.home) != 0)
+            return NULL;
+        found = found ? found : r;
+    }
+    return found;
 }
 
 static struct replication *add(struct daemon *d, const struct replication_record *is)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/daemon/envs/named.h"
 #include "peer/daemon/remote/choosing.h"
 #include "peer/daemon/replicas/internal.h"
 
@@ -25,6 +26,9 @@ struct replication *replication_of_call(struct daemon *d, struct rpc_call *call)
     char name[DAEMON_NAME];
 
     if (!rpc_param_text(call, "env", true, name, sizeof name) || !are_known(d, call))
+        return NULL;
+
+    if (envs_refuse_ambiguous(d, call, name))
         return NULL;
 
     struct replication *r = replicas_by_name(d, name);

@@ -11,6 +11,7 @@
 #include "peer/base/fields.h"
 #include "peer/base/text.h"
 #include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/envs/named.h"
 #include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/snapshots/round.h"
 
@@ -507,7 +508,7 @@ static void begin(struct daemon *d, struct rpc_call *call, enum verb verb, bool 
         o->host[o->round.n++] = (struct order_host){.order = o, .id = d->me.id, .guests = 1};
         pump(o);
     } else if (!(e = envs_by_name(d, o->subject))) {
-        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`", o->subject);
+        envs_refuse_name(d, call, o->subject);
     } else if (verb != LISTS && envs_check_named(d, e, o->subject, why, sizeof why)) {
         rpc_error(call, VI_ENOTFOUND, "%s", why);
     } else if (!remote_ask_roster(d,

@@ -33,6 +33,7 @@ struct saving {
     bool is_point;
     struct named_point point;
     enum consistency consistency;
+    char not_frozen[CLI_TEXT_MAX]; /* why, if the guest has offered it */
 
     /* The disk that is coming. */
     unsigned disk;
@@ -153,6 +154,8 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
     const msgpack_object *text = cli_get(&r, "manifest");
     (void)cli_get_text(&r, "host", s->host, sizeof s->host);
     s->consistency = consistency_of(&r);
+    if (cli_get(&r, "not_frozen"))
+        (void)cli_get_text(&r, "not_frozen", s->not_frozen, sizeof s->not_frozen);
     if (!text || text->type != MSGPACK_OBJECT_STR ||
         manifest_decode(m, text->via.str.ptr, text->via.str.size))
         return cli_fail("the answer of %s can't be read: upgrade Violin here", s->host);
@@ -424,6 +427,8 @@ static void report(const struct saving *s)
                 cli_format_value(&bytes, CLI_BYTES, size, sizeof size),
                 s->consistency == CONSISTENCY_FROZEN ? ", with frozen file systems" : "");
     json_decref(all);
+    if (s->not_frozen[0])
+        cli_falls_short("%s", s->not_frozen);
 }
 
 static int write_backup(struct saving *s, uint64_t room)
@@ -504,7 +509,8 @@ const struct cli_command cli_backup_commands[] = {
      .what = "Write a guest with all of its disks to a file.",
      .text =
          "The guest runs on, and all disks are of one instant, as after a power cut unless it "
-         "runs `violin-freeze`. FILE is "
+         "runs `violin-freeze`. If that fails, the backup is written, and the command ends with 4. "
+         "FILE is "
          "on this host, or `-` for standard output. It is a tar archive with the guest's "
          "description, its kernel and images, and each disk as a raw file without its zeros.\n"
          "The guest doesn't migrate meanwhile. A backup that fails doesn't harm it.\n"

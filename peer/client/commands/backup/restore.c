@@ -140,9 +140,12 @@ static int fetch_image(struct restoring *s, unsigned i)
     if (s->a->check || !is_needed(s, s->m.image[i].hash) ||
         backup_fetch_image(s->c, s->a, hash, path))
         return 0;
-    return cli_error(s->a->replace ? CLI_FAILED : CLI_OK,
-                     "%s: the guest can't start without the image %.8s: %s",
-                     s->a->replace ? "nothing is replaced" : "warning", hash, s->c->error);
+    if (s->a->replace)
+        return cli_fail("nothing is replaced: the guest can't start without the image %.8s: %s",
+                        hash, s->c->error);
+
+    cli_falls_short("the guest can't start without the image %.8s: %s", hash, s->c->error);
+    return 0;
 }
 
 static int take_image(struct restoring *s, unsigned i)

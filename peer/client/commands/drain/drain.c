@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/drain/bring_back.h"
 #include "peer/client/commands/internal.h"
@@ -15,13 +16,15 @@ static const struct cli_option drain_options[] = {
               "near, and after it, `violin status` warns with the guests that are left."),
     CLI_FLAG("within-domain", 'x', within_domain, "Let no environment leave for another domain."),
     CLI_FLAG("wait", 'f', wait,
-             "Wait until the host is empty, and show how far it is. If no guest could leave for "
+             "Wait until the host is empty, and show how far it is. End with 4 if a guest is left, "
+             "even one that is off or unmanaged, or a LAN that guests elsewhere need. If no guest "
+             "could leave for "
              "two minutes, the command ends with the commands that would free capacity. However it "
              "ends, also by Ctrl-C, the draining goes on."),
-    CLI_FLAG("empty", 0, empty,
-             "As `--wait`, but also fail if anything is left that a drain doesn't take: a guest "
-             "that Violin doesn't manage, one that is off and that no host takes, or the primary "
-             "copy of a disk, or the only copy of an image that `env resize` needs."),
+    CLI_FLAG(
+        "empty", 0, empty,
+        "As `--wait`, for a host that leaves for good: fail if anything is left, also the primary "
+        "copy of a disk, or the only copy of an image that `env resize` needs."),
     {0}};
 static const struct cli_option undrain_options[] = {
     CLI_FLAG("bring-back", 0, bring_back,
@@ -168,6 +171,24 @@ static int is_empty(struct cli_client *c, const struct args *a, const msgpack_ob
     return CLI_OK;
 }
 
+/* No guest misses a spare disk or an image while the host is off. */
+static int name_needed(const msgpack_object *r)
+{
+    char names[CLI_TEXT_MAX] = "";
+
+    for (const msgpack_object *left = NULL; cli_each(cli_get(r, "left"), &left);) {
+        const char *what = cli_text(left, "why_here");
+
+        if (strstr(what, PHRASE_UNMANAGED) || strstr(what, PHRASE_GUEST_IS_OFF) ||
+            strstr(what, PHRASE_ONLY_WAY_TO_LAN))
+            vi_text_item(names, sizeof names, ", ", "%s", cli_text(left, "name"));
+    }
+    if (names[0])
+        cli_falls_short("%s is drained, but these would go down with it: %s", cli_text(r, "host"),
+                        names);
+    return CLI_OK;
+}
+
 struct emptying {
     const struct cli_client *c;
     bool json;
@@ -194,7 +215,7 @@ static int wait_for_it(struct cli_client *c, const struct args *a)
     msgpack_object r;
     int err = cli_await(c, show_draining, &(struct emptying){c, a->json, UINT32_MAX}, &r);
     if (!err)
-        return a->empty ? is_empty(c, a, &r) : CLI_OK;
+        return a->empty ? is_empty(c, a, &r) : name_needed(&r);
     if (c->code != VI_ETIMEDOUT || !(cli_is_true(&r, "stuck") || cli_is_true(&r, "ruled_out")))
         return cli_ended(c, err);
 

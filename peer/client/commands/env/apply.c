@@ -51,10 +51,9 @@ static void look_at_guest(struct plan *n, const msgpack_object *g, unsigned numb
 {
     const char *name = cli_text(g, "name");
     if (n->there[number])
-        fprintf(stderr,
-                "violin: warning: %s was made twice: `violin guests --all` shows both; remove one "
-                "on its host\n",
-                name);
+        cli_falls_short("%s was made twice: `violin guests --all` shows both; remove one "
+                        "on its host",
+                        name);
 
     n->there[number] = true;
     (void)cli_get_text(g, "name", n->name_of[number], NAME_SIZE);
@@ -480,7 +479,7 @@ static int carry_out(struct cli_client *c, const struct args *a, const struct en
         err = fill_up(c, a, f, n);
     if (!err && lacks_guest)
         err = look_again(c, a, f, n);
-    if (err || (err = env_set_settings(c, a, f, &n->settings)))
+    if (err || (err = env_set_settings(c, f, &n->settings)))
         return err;
 
     print_plan(n, f, a->json, true);

@@ -236,8 +236,8 @@ static void compare_guest(struct comparing *x, const struct envfile_of_guest *s)
     char old[ENVFILE_NAME], new[ENVFILE_NAME];
 
     if (g && g->is_abroad) {
-        fprintf(stderr, "violin: warning: %s is in another domain, so its `%s` isn't compared\n",
-                g->name, envfile_guest_keys[s->key]);
+        cli_falls_short("%s is in another domain, so its `%s` isn't compared", g->name,
+                        envfile_guest_keys[s->key]);
         return;
     }
     need_guest(x, s->guest, s->line);

@@ -61,9 +61,12 @@ static void name_skipped(const struct cli_client *c, const char *env, const msgp
     }
     cli_disconnect(&line);
 
-    if (names[0])
-        fprintf(stderr, "violin: warning: these guests of %s %s: %s. Use `violin guest %s`\n", env,
-                starts ? "stay off" : "still run", names, starts ? "start" : "stop");
+    if (names[0] && starts) /* as their autostart says, or because they are no nodes */
+        fprintf(stderr,
+                "violin: warning: these guests of %s stay off: %s. Use `violin guest start`\n", env,
+                names);
+    else if (names[0])
+        cli_falls_short("these guests of %s still run: %s. Use `violin guest stop`", env, names);
 }
 
 static int run_and_show(struct cli_client *c, const struct args *a, const char *method,
@@ -81,7 +84,7 @@ static int run_and_show(struct cli_client *c, const struct args *a, const char *
         return left_elsewhere(&job);
     if (!err && !a->json)
         name_recovered(a->arg[0], &job);
-    if (!err && !a->json)
+    if (!err)
         name_skipped(c, a->arg[0], &job);
     if (!err && !a->json && done)
         printf("%s\n", done);
@@ -98,7 +101,8 @@ int cli_env_options(struct envfile *f, const struct args *a)
     envfile_defaults(f);
     for (unsigned i = 0; (o = cli_option_at(a->command, i)); i++) {
         const char *key = strcmp(o->name, "append") ? o->name : "command-line";
-        const char *value = cli_option_text(a, o);
+        bool is_setting = o->at != offsetof(struct args, timeout);
+        const char *value = is_setting ? cli_option_text(a, o) : NULL;
         if (value && envfile_set(f, key, value, why, sizeof why))
             return cli_usage("%s", why);
     }
@@ -274,17 +278,6 @@ static int do_stop(struct cli_client *c, struct args *a)
     return by_name(c, a, "env.stop", "stopped");
 }
 
-/* The peer refuses if such a host may have guests that Violin made. Others lose nothing. */
-static void name_absent(struct cli_client *c, const char *env)
-{
-    const msgpack_object *r = cli_peek(c, "absent", NULL);
-    for (const msgpack_object *h = NULL; cli_each(r, &h);)
-        if (cli_text_is(h, "environment", env) && !cli_is_true(h, "made") && cli_get(h, "host"))
-            fprintf(stderr,
-                    "violin: %s is absent; guests of %s that you made there stay as they are\n",
-                    cli_text(h, "host"), env);
-}
-
 /* A host that has just started may not know of other hosts' guests yet. So an environment for which
  * Violin has made some never counts as empty. */
 static int look_up_removal(struct cli_client *c, const struct args *a, void *unused,
@@ -323,16 +316,10 @@ static int do_remove(struct cli_client *c, struct args *a)
     if (!a->force && !of_bridge && cli_env_has_snapshots(c, a->arg[0]))
         return cli_fail("the guests of %s have snapshots, which go with their disks: add `--force`",
                         a->arg[0]);
-    name_absent(c, a->arg[0]);
     if (!a->force && !a->yes && (err = cli_confirm_stakes(c, a, look_up_removal, NULL)))
         return err;
 
-    err = by_name(c, a, "env.remove", "removed");
-    if (!err && of_bridge && !a->json)
-        fprintf(stderr, "Its guests run on. Those that Violin has migrated have no file on their "
-                        "new hosts, and nobody starts them again:\nsave what `violin guest file "
-                        "GUEST --here` prints there in /etc/xen/auto.\n");
-    return err;
+    return by_name(c, a, "env.remove", "removed");
 }
 
 static int do_jobs(struct cli_client *c, struct args *a)
@@ -489,7 +476,8 @@ const struct cli_command cli_env_create_commands[] = {
      .what = "Stop the guests that violin made for an environment.",
      .text = "Asks them to power off, in the reverse of their start order. A guest that has not "
              "done so after 60 s stays, "
-             "unless `--force` is given.",
+             "unless `--force` is given. If other guests of the environment still run, the command "
+             "names them, and ends with 4.",
      .options = stop_options,
      .fails = "guests are out of reach, or still run",
      .ask = do_stop},
@@ -501,6 +489,8 @@ const struct cli_command cli_env_create_commands[] = {
      .text = "Guests that `xl create` made, or that were restored under a new name, are left "
              "alone: stop those first. Guests in another domain are removed there. After a "
              "recovery, only the originals are removed until somebody chooses.\n"
+             "An environment of your own bridge stays until its migrated and created guests are "
+             "released or removed.\n"
              "The guests' disks are deleted. Unless the environment is empty, the command lists "
              "the guests and asks at a terminal, and needs `--yes` or `--force` elsewhere.",
      .options = remove_options,

@@ -16,6 +16,12 @@ int cli_order_protection(struct cli_client *c, const char *env, bool disks, cons
     return cli_begin(c, "env.protect", p, r);
 }
 
+void cli_judge_protection(const char *env, const msgpack_object *ordered)
+{
+    for (const msgpack_object *why = NULL; cli_each(cli_get(ordered, "missing"), &why);)
+        cli_falls_short("%s isn't protected yet, but the setting stays: %s", env, cli_text_of(why));
+}
+
 struct shown {
     double at, holding;
 };
@@ -88,11 +94,14 @@ static int do_protect(struct cli_client *c, struct args *a)
         print_choice(&r);
         if (shared)
             print_shared_promise(&r);
-        cli_print_missing(&r);
+        if (a->wait)
+            cli_print_missing(&r);
         fflush(stdout);
     }
     if (a->wait)
         return wait_until_it_holds(c, a);
+
+    cli_judge_protection(a->arg[0], &r);
     if (a->json)
         cli_json(&r, true);
     else
@@ -112,15 +121,16 @@ static int do_unprotect(struct cli_client *c, struct args *a)
     if (!err)
         err = cli_order(c, a, "env.unprotect",
                         CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("force", a->force)), &r);
-    if (err || a->json)
+    if (err)
         return err;
-    if (cli_text_is(&r, "protect", "no"))
+    if (!cli_text_is(&r, "protect", "no"))
+        cli_falls_short(
+            "this host may not change environments, so %s will be protected again when there "
+            "are enough witnesses",
+            a->arg[0]);
+    else if (!a->json)
         printf("%s is no longer protected\n", a->arg[0]);
-    else
-        printf("this host may not change environments, so %s will be protected again when there "
-               "are enough witnesses\n",
-               a->arg[0]);
-    if (a->force)
+    if (a->force && !a->json)
         printf("%.0f guest(s) of this host no longer need their witnesses\n",
                cli_get_number(&r, "released", 0));
     return CLI_OK;
@@ -155,7 +165,8 @@ const struct cli_command cli_env_protect_commands[] = {
              "reset by Xen's watchdog, with all of its guests.\n"
              "The command refuses if a guest can't be protected, and says why. Guests that are "
              "started later are protected, too, unless `--only` is used. A choice of guests stays "
-             "until the command makes another. See violin-protection(7).",
+             "until the command makes another. If hosts or witnesses are missing, the setting "
+             "stays, and the command ends with 4. See violin-protection(7).",
      .options = protect_options,
      .fails = "a guest can't be protected or isn't found, or "
               "`--wait` has ended before the protection held",

@@ -100,8 +100,8 @@ static int await_adoptees(struct cli_client *c, const char *env, const struct ru
         return err;
 
     for (const msgpack_object *h = NULL; !ran && cli_each(cli_get(&r, "missing"), &h);)
-        fprintf(stderr, "warning: %s %s, and its guests are adopted when it is back\n",
-                cli_text(h, "host"), cli_text(h, "why"));
+        cli_falls_short("%s %s, and its guests are adopted when it is back", cli_text(h, "host"),
+                        cli_text(h, "why"));
     for (const msgpack_object *g = NULL; cli_each(cli_get(&r, "guests"), &g);)
         if (is_awaited(g, ran))
             err = cli_fail("%s on %s %s: see `violin status` there", cli_text(g, "name"),

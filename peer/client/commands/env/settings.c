@@ -82,7 +82,7 @@ static int set_item(struct cli_client *c, const struct envfile *f, const struct 
 
 /* ---- several at once ---- */
 
-static int set_protection(struct cli_client *c, const struct args *a, const struct envfile *f)
+static int set_protection(struct cli_client *c, const struct envfile *f)
 {
     msgpack_object r;
     if (!envfile_protects(f))
@@ -91,8 +91,8 @@ static int set_protection(struct cli_client *c, const struct args *a, const stru
     int err = cli_order_protection(c, f->name, !strcmp(f->protect, "disks"),
                                    f->witnesses[0] ? f->witnesses : NULL,
                                    &f->of_guests.choice[ENVFILE_PROTECTION], &r);
-    if (!err && !a->json)
-        cli_print_missing(&r);
+    if (!err)
+        cli_judge_protection(f->name, &r);
     return err;
 }
 
@@ -143,8 +143,7 @@ int env_prepare_settings(struct cli_client *c, const struct args *a, const struc
     return err;
 }
 
-int env_set_settings(struct cli_client *c, const struct args *a, const struct envfile *f,
-                     const struct env_differences *d)
+int env_set_settings(struct cli_client *c, const struct envfile *f, const struct env_differences *d)
 {
     const struct cli_param name = P_TEXT("name", f->name);
     msgpack_object r;
@@ -159,7 +158,7 @@ int env_set_settings(struct cli_client *c, const struct args *a, const struct en
     if (!err && env_differs_in(d, "min-memory"))
         err = cli_set_min_memory(c, f, &r);
     if (!err && env_protection_differs(d))
-        err = set_protection(c, a, f);
+        err = set_protection(c, f);
 
     for (unsigned i = 0; !err && i < d->n; i++)
         err = set_item(c, f, &d->all[i]);

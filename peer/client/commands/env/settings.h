@@ -49,7 +49,7 @@ void env_print_differences_as_json(const struct env_differences *d);
 int env_prepare_settings(struct cli_client *c, const struct args *a, const struct envfile *f,
                          const struct env_differences *d);
 /* After nodes are made. */
-int env_set_settings(struct cli_client *c, const struct args *a, const struct envfile *f,
+int env_set_settings(struct cli_client *c, const struct envfile *f,
                      const struct env_differences *d);
 
 #endif

@@ -107,7 +107,7 @@ static int print_report(const struct args *a, const msgpack_object *report)
             stderr,
             "violin: warning: no environment `%s` exists, or has used anything in that time%s\n",
             a->arg[0], cli_is_month(a->arg[0]) ? ": a month needs `--month`" : "");
-    if (a->strict && (is_unknown || lacks_vcpus || cli_length(missing)))
+    if (is_unknown || lacks_vcpus || cli_length(missing))
         return cli_fail("the report is incomplete");
     return CLI_OK;
 }
@@ -160,9 +160,7 @@ static const struct cli_option options[] = {
     CLI_VALUE("until", 0, "DAY", deadline, "End with this day, which counts."),
     CLI_VALUE("month", 0, "MONTH", month,
               "Show one month, like 2026-12, December or \"last month\"."),
-    CLI_FLAG(
-        "strict", 0, strict,
-        "Fail if a host or domain is missing, vCPU hours are incomplete, or ENV matches nothing."),
+    CLI_FLAG("strict", 0, strict, "Fail if the report is incomplete, which is the default."),
     CLI_FLAG("csv", 0, csv, "Print CSV, for a spreadsheet."),
     {0}};
 
@@ -176,7 +174,7 @@ const struct cli_command cli_usage_commands[] = {
              "All hosts are asked, and a warning names each one that is missing. Days begin at "
              "midnight UTC. Without `--since`, all that was ever recorded counts, also of removed "
              "environments, revoked hosts and former partners.",
-     .fails = "`--strict` finds the report incomplete",
+     .fails = "a host or domain is missing, vCPU hours are incomplete, or ENV matches nothing",
      .options = options,
      .ask = do_usage},
     {.name = NULL}};

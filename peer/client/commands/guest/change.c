@@ -172,8 +172,8 @@ static void read_removal(const struct args *a, const msgpack_object *r, struct r
     *out = (struct removal){.uuid = ""};
     (void)cli_get_text(r, "uuid", out->uuid, sizeof out->uuid);
     for (const msgpack_object *k = NULL; cli_each(cli_get(r, "disks"), &k);) {
-        bool made = cli_is_true(k, "made_with");
-        vi_text_item(made || a->disks ? out->gone : out->left, sizeof out->gone, ", ", "%s%s",
+        bool goes = cli_is_true(k, "made_with") || (a->disks && !cli_is_true(k, "stays"));
+        vi_text_item(goes ? out->gone : out->left, sizeof out->gone, ", ", "%s%s",
                      cli_text(k, "name"), cli_get(k, "snapshots") ? " with its snapshots" : "");
     }
 }

@@ -67,7 +67,7 @@ static int read_options(struct envfile *f, const struct args *a)
         return cli_usage("what shall %s boot? Use `--cloud`, `--cdrom`, `--kernel` or `--file`",
                          a->arg[0]);
 
-    of_env.env = of_env.address = of_env.timeout = NULL;
+    of_env.env = of_env.address = NULL;
     of_env.arg[0] = "guest";
     int err = cli_env_options(f, &of_env);
     f->guests = 1;

@@ -9,6 +9,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "peer/client/commands/guest/apply.h"
 #include "peer/client/commands/guest/config.h"
 
 #define DISK_NAMES_TRIED 99
@@ -96,6 +97,21 @@ static int find_guest(struct editing *e, msgpack_object *r)
     return err;
 }
 
+static int look_up_dropped(struct cli_client *c, const struct args *a, void *config,
+                           char loss[CLI_LOSS_MAX])
+{
+    char list[CLI_LOSS_MAX] = "";
+    msgpack_object r;
+    int err = cli_config_check(c, config, &r);
+
+    (void)a;
+    if (!err && cli_list_dropped_disks(&r, list))
+        vi_text_add(loss, CLI_LOSS_MAX,
+                    "this takes away disks that the new text lacks (%s), and keeps their data",
+                    list);
+    return err;
+}
+
 /* The text goes to one host, so its peer can't lead the call on. */
 static int submit_to_its_host(struct editing *e, msgpack_object *r)
 {
@@ -105,7 +121,10 @@ static int submit_to_its_host(struct editing *e, msgpack_object *r)
             return err;
 
         e->config.is_repeated = tries < HOSTS_TRIED;
-        err = cli_config_submit(e->c, e->a, &e->config, r);
+        if (!e->a->yes && !e->a->check && e->config.text[0])
+            err = cli_confirm_stakes(e->c, e->a, look_up_dropped, &e->config);
+        if (!err)
+            err = cli_config_submit(e->c, e->a, &e->config, r);
         if (!err || !e->config.is_repeated || !cli_guest_has_left(e->c))
             return err;
     }
@@ -366,6 +385,7 @@ static const struct cli_option edit_options[] = {
     CLI_FLAG("check", 0, check, "Only say what would change."),
     CLI_FLAG("undo", 0, undo, "Return to the configuration with which the guest has last started."),
     CLI_FLAG("ignore-seed", 0, force, "Accept other addresses than cloud-init has configured."),
+    CLI_FLAG("yes", 'y', yes, "Don't ask before the guest loses a writable disk."),
     {0}};
 
 static const struct cli_option add_disk_options[] = {
@@ -384,7 +404,8 @@ const struct cli_command cli_guest_edit_commands[] = {
          "The text is checked first, and one that is refused changes nothing. Settings that tie "
          "a guest to its host, such as `pci`, are refused.\n"
          "The changes apply at the guest's next start; a reboot isn't enough. Only a further "
-         "writable disk is attached at once. No edit deletes a disk.\n"
+         "writable disk is attached at once. No edit deletes a disk, but one that takes a writable "
+         "disk away needs an answer or `--yes`.\n"
          "If libxl refuses the edit at a host's boot or in a failover, the guest starts without "
          "it.\n"
          "An edit makes a guest of `xl` Violin's, and doesn't change its file. `--print` and "

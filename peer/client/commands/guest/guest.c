@@ -104,17 +104,17 @@ static int do_stop(struct cli_client *c, struct args *a)
     cli_print_doubts(&r);
 
     bool forgotten = cli_is_true(&r, "forgotten"), undecided = cli_is_true(&r, "undecided");
-    if ((err = cli_await(c, NULL, NULL, &r)))
+    if ((err = cli_await(c, NULL, NULL, &r)) && !undecided)
         return cli_ended(c, err);
 
     if (a->json)
         printf("{\"state\":\"off\",\"forgotten\":%s%s%s}\n", forgotten ? "true" : "false",
                undecided ? ",\"undecided\":true" : "", cli_changed_field(c));
-    else
+    else if (!err)
         printf("%s is off%s\n", a->arg[0],
                forgotten ? ". Violin doesn't keep it: `xl create` on its host starts it again"
                          : "");
-    return CLI_OK;
+    return cli_ended(c, err);
 }
 
 static int do_reboot(struct cli_client *c, struct args *a)
@@ -233,7 +233,8 @@ const struct cli_command cli_guest_commands[] = {
      .text = "A guest that Violin has made or migrated stays off until `violin guest start`. Any "
              "other is started with `xl create`.",
      .options = stop_options,
-     .fails = "it still runs after three minutes",
+     .fails = "it still runs after three minutes, or may run on the other host of an undecided "
+              "migration",
      .ask = do_stop},
     {.name = "guest reboot",
      .waits = true,

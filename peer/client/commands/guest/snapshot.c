@@ -95,6 +95,8 @@ static int do_snapshot(struct cli_client *c, struct args *a)
 
     int err = a->remove ? order(c, a, "snapshot.remove", a->remove, &r)
                         : order(c, a, "snapshot", a->arg[1], &r);
+    for (const msgpack_object *why = NULL; !err && cli_each(cli_get(&r, "not_frozen"), &why);)
+        cli_keep_shortfall(cli_text_of(why));
     if (err || a->json)
         return err;
 
@@ -127,6 +129,8 @@ static int do_list(struct cli_client *c, struct args *a)
     int err =
         cli_order(c, a, method_of(a, "snapshots", method), CLI_PARAM(family_of(a), a->arg[0]), &r);
 
+    if (!err && cli_get(&r, "missing"))
+        cli_keep_shortfall(cli_text(&r, "missing"));
     if (err || a->json)
         return err;
     cli_table(cli_get(&r, "snapshots"), fields, "no snapshots");

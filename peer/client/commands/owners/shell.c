@@ -153,10 +153,15 @@ static int order_all(struct shell *s, const char *verb, const char *outcome)
 
     for (const msgpack_object *g = NULL; cli_each(cli_get(&s->answer, "guests"), &g);) {
         char name[OWNER_WORD];
-        if (cli_text_is(g, "state", "off") == starts &&
-            cli_get_text(g, "name", name, sizeof name) && !is_node_or_head(s, name))
-            fprintf(stderr, "violin: warning: %s is not a node, and %s: use `%s %s`\n", name,
-                    starts ? "stays off" : "still runs", verb, name);
+        if (cli_text_is(g, "state", "off") != starts ||
+            !cli_get_text(g, "name", name, sizeof name) || is_node_or_head(s, name))
+            continue;
+
+        if (starts)
+            fprintf(stderr, "violin: warning: %s is not a node, and stays off: use `start %s`\n",
+                    name, name);
+        else
+            cli_falls_short("%s is not a node, and still runs: use `stop %s`", name, name);
     }
     return err;
 }
@@ -179,7 +184,7 @@ static int reboot_all(struct shell *s)
         n += cli_text_is(g, "state", "running") && cli_get_text(g, "name", names[n], OWNER_WORD);
     }
     if (incomplete)
-        fprintf(stderr, "violin: warning: some hosts don't answer, so guests may be left out\n");
+        cli_falls_short("some hosts don't answer, so guests may be left out");
 
     for (unsigned i = 0; i < n && !err; i++) {
         memcpy(s->guest, names[i], OWNER_WORD);
