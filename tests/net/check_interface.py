@@ -302,6 +302,7 @@ COMMANDS = re.findall(r"^    '([a-z -]+)'\) args=", run(RELEASED, "manual", "bas
 # The release did these without a question, and the changelog names each.
 NEED_YES_NOW = ("env remove", "image remove", "guest remove", "guest forget", "guest restore --replace", "guest snapshot --remove",
                 "env snapshot --remove", "handover resolve", "revoke")
+FALLS_SHORT_NOW = "env protect web --disks --witnesses 3 --json"  # A domain of one host has too few witnesses.
 
 
 @functools.cache
@@ -327,6 +328,9 @@ def call(host, words):
         r = host.violin(*words, check=False, timeout=3 if follows else 120)
     except subprocess.TimeoutExpired:
         return ENDLESS, "", ""
+    if host is new and " ".join(words) == FALLS_SHORT_NOW:
+        assert r.returncode == 4, r
+        return 0, r.stdout, r.stderr
     return r.returncode, r.stdout, r.stderr
 
 

@@ -200,7 +200,7 @@ def outlives_its_signer():
     h2.stop()
     for h in lab.hosts:
         h.link(True)
-    h3.violin("env", "protect", "store", "--disks")
+    refused(h3, "env", "protect", "store", "--disks", status=4)
     wait_for("host1 has it", lambda: ordered(h1, "store") == "disks", 120)
     h3.stop()
     h1.violin("revoke", "host3", "--yes")

@@ -53,11 +53,11 @@ def counted():
 
 @test
 def named_by_a_drain():
-    """with a disk that nobody uses; only `--empty` fails for them, also from another host"""
+    """with a disk that nobody uses; only `--empty` fails for that, also from another host"""
     h1.violin("disk", "create", "spare", "1M")
     wait_for("both are named", lambda: h1.json("drain").get("left_here") == 2, 30)
-    said = h1.violin("drain", "--wait", timeout=60).stdout
-    assert "is drained" in said and "mail" in said and "spare" in said, said
+    r = h1.violin("drain", "--wait", timeout=60, check=False)
+    assert r.returncode == 4 and "is drained" in r.stdout and "spare" in r.stdout and "with it: mail" in r.stderr, r
     assert h1.violin("drain", "--empty", check=False, timeout=60).returncode == 1
     assert [x["name"] for x in call(h2.socket, "drain.show", {"host": "host1"})["left"]] == ["mail", "spare"]
 
