@@ -150,6 +150,7 @@ def the_other_lan_is_declared():
     assert not reaches(till, office.station)
     assert migrate("till", h1, h3) == "xenbr0"
     both_ways(till, TILL, shop)
+    h3.violin("guest", "release", "till")
     remove(h3, "shop")
     assert lab.where("till") == [h3] and reaches(till, shop.station)
 
@@ -225,7 +226,7 @@ def another_name():
     assert migrate("mail", h3, h4) == "br-office"
     both_ways(mail, MAIL)
     for name in "mail", "web":
-        h4.violin("guest", "release", name)
+        h1.violin("guest", "release", name)
     remove(h4, "office")
     for h in lab.hosts:
         wait_for("its interfaces are gone", lambda h=h: own[3:] not in run("ip", "-n", h.ns, "link").stdout, 60)
