@@ -82,6 +82,13 @@ struct envmove_effect *envmove_push(struct envmoves *s, enum envmove_effect_kind
     return fx;
 }
 
+bool envmove_has_turn(const struct envmoves *s, const struct vi_id *env)
+{
+    struct vi_id hosts[ENVMOVE_GUESTS];
+
+    return s->cfg.hooks.turn && s->cfg.hooks.turn(s->cfg.hooks.arg, env, hosts) >= 0;
+}
+
 void envmove_fault(struct envmoves *s, const char *name)
 {
     if (s->cfg.fault)
@@ -366,13 +373,17 @@ static int take_record(struct envmoves *s, vi_time now, const struct envmove_eve
 static int start(struct envmoves *s, vi_time now, const struct envmove_event *ev)
 {
     struct envmove_env env;
-    struct vi_id rep;
+    struct vi_id rep, id = ev->id;
+    bool is_ordered = ev->kind == ENVMOVE_EV_START;
     if (!s->represents)
         return VI_ESTATE;
     if (!s->cfg.hooks.env(s->cfg.hooks.arg, &ev->env, &env) ||
         !s->cfg.hooks.representative(s->cfg.hooks.arg, &ev->domain, &rep))
         return VI_ENOTFOUND;
-    return envmove_lead_start(s, now, &ev->id, &ev->env, &ev->domain, 1, true);
+
+    if (!is_ordered)
+        envmove_mark_by_policy(&id, &ev->env);
+    return envmove_lead_start(s, now, &id, &ev->env, &ev->domain, 1, is_ordered);
 }
 
 static void made_abroad(struct envmoves *s, vi_time now, const struct envmove_event *ev)
@@ -397,7 +408,8 @@ static int step(struct envmoves *s, vi_time now, const struct envmove_event *ev)
     switch (ev->kind) {
     case ENVMOVE_EV_TICK: tick(s, now); return 0;
     case ENVMOVE_EV_REPRESENT: s->represents = ev->on; return 0;
-    case ENVMOVE_EV_START: return start(s, now, ev);
+    case ENVMOVE_EV_START:
+    case ENVMOVE_EV_TURN: return start(s, now, ev);
     case ENVMOVE_EV_CANCEL: return envmove_lead_cancel(s, now, &ev->id);
     case ENVMOVE_EV_SHORT: take_short(s, now, ev); return 0;
     case ENVMOVE_EV_MESSAGE: message(s, now, &ev->peer, ev->data, ev->len); return 0;

@@ -159,6 +159,9 @@ struct envmove_hooks {
     /* Returns the known rules of all environments, valid until the next call. The places in them
      * aren't used. NULL: there are none. */
     const struct policy_rules *(*rules)(void *arg);
+    /* As turns_planned(). A job with a turn only moves when that decides so, and to its hosts. It
+     * may be NULL. */
+    int (*turn)(void *arg, const struct vi_id *env, struct vi_id hosts[ENVMOVE_GUESTS]);
     /* A clock that the hosts of a domain share. NULL: `now` is one. */
     vi_time (*wall)(void *arg);
 };
@@ -201,6 +204,7 @@ enum envmove_event_kind {
     /* An operator wants to move `env` to `domain`. The caller chooses the id. Only for
      * representatives. */
     ENVMOVE_EV_START,
+    ENVMOVE_EV_TURN,   /* the same for a job that has a place there, which counts as the policy's */
     ENVMOVE_EV_CANCEL, /* an operator cancels the move `id`, which is possible until GO is said */
     /* This host is short, and no host of the domain can help: guest of env; kb and pct are what is
      * missing. */
@@ -299,6 +303,9 @@ void envmove_lease_of_home(const struct envmoves *s, const struct vi_id *home,
 /* Is this guest in a move for which its host has given a grant? Then nothing else may migrate
  * it. */
 bool envmove_holds(const struct envmoves *s, const struct vi_id *guest);
+
+/* Does this host lead a move of that environment, or with NULL of any? */
+bool envmove_lead_busy(const struct envmoves *s, const struct vi_id *env);
 
 /* At the representative of their home: environments whose movable guests are in several domains. */
 struct envmove_split {

@@ -86,9 +86,10 @@ void envmove_hosting_tick(struct envmoves *s, vi_time now)
     if (c->look < 0 || !s->looks[c->look].done)
         return;
 
-    const struct envmove_msg m = {.kind = ENVMOVE_MSG_COUNTED,
-                                  .n = c->question,
-                                  .tally = envmove_count(s, &s->looks[c->look], ANY_PLACED)};
+    struct envmove_msg m = {.kind = ENVMOVE_MSG_COUNTED,
+                            .n = c->question,
+                            .tally = envmove_count(s, &s->looks[c->look], ANY_PLACED)};
+    m.tally.by_order |= envmove_has_turn(s, &s->looks[c->look].env); /* so it isn't recalled */
     envmove_send(s, now, &c->asker, &m);
     envmove_look_end(s, &c->look);
 }

@@ -400,6 +400,7 @@ struct envmoves {
 
 /* envmove.c */
 struct envmove_effect *envmove_push(struct envmoves *s, enum envmove_effect_kind kind);
+bool envmove_has_turn(const struct envmoves *s, const struct vi_id *env);
 void envmove_fault(struct envmoves *s, const char *name);
 void envmove_tell(struct envmoves *s, const struct vi_id *move, const struct vi_id *env,
                   const char *fmt, ...) __attribute__((format(printf, 4, 5)));
@@ -490,8 +491,6 @@ void envmove_lead_message(struct envmoves *s, vi_time now, const struct vi_id *f
                           const struct envmove_msg *m);
 void envmove_lead_tick(struct envmoves *s, vi_time now);
 struct envmove_lead *envmove_lead_find(struct envmoves *s, const struct vi_id *id);
-/* `env` NULL: any environment */
-bool envmove_lead_busy(const struct envmoves *s, const struct vi_id *env);
 void envmove_lead_phase(struct envmoves *s, vi_time now, struct envmove_lead *l,
                         enum envmove_phase p, const char *why);
 void envmove_lead_over(struct envmoves *s, vi_time now, struct envmove_lead *l,

@@ -251,6 +251,23 @@ static void overbook(struct envmove_bin *bins, unsigned n_bins, const struct env
         bins[i].free_pct += all_pct - least_pct;
 }
 
+/* The CPUs that are kept for a job may be in use until its nodes come, so only memory is leased. */
+static bool follow_turn(struct envmoves *s, vi_time now, struct envmove_room *r)
+{
+    const struct envmove_hooks *h = &s->cfg.hooks;
+    struct vi_id hosts[ENVMOVE_GUESTS];
+    if (!h->turn || h->turn(h->arg, &r->plan.env, hosts) != (int)r->plan.n)
+        return false;
+
+    memset(r->place, 0, sizeof r->place);
+    for (unsigned i = 0; i < r->plan.n; i++)
+        r->place[i].host = hosts[i];
+    r->crowds = true;
+    r->speed = 0;
+    phase(s, now, r, ROOM_LEASING, "");
+    return true;
+}
+
 static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
 {
     static struct envmove_bin bins[ENVMOVE_HOSTS];
@@ -271,6 +288,9 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
         refuse(s, now, r, "more than this domain takes in of its home domain's guests");
         return;
     }
+    if (follow_turn(s, now, r))
+        return;
+
     for (unsigned i = 0; i < r->plan.n; i++) {
         items[i].guest = r->plan.g[i].uuid;
         items[i].env = r->plan.env;

@@ -128,6 +128,7 @@ struct policy_guest {
     vi_time max_pause; /* its environment's, instead of the host's; 0: that has none */
     bool hosts_own;    /* this domain's operators have started it, so it is no visitor */
     bool by_order;     /* only an order or a drain migrates it, for the reason in why_not */
+    bool has_turn;     /* it is a node of a job, which moves as a whole (policy/turns/) */
     char why_not[96];
 };
 
@@ -449,6 +450,14 @@ struct policy_visit {
     double lacking;      /* the part of its demand that it doesn't get now, 0 … 1 */
 };
 struct policy_visit policy_visit(const struct policy *p, const struct vi_id *guest);
+/* The CPU that a guest takes from parallel jobs. Zeros if the policy hasn't seen it yet. */
+struct policy_claim {
+    bool is_known;
+    double demand_pct, dormant_pct, yielding_pct; /* as in struct policy_load */
+};
+struct policy_claim policy_claim(const struct policy *p, vi_time now, const struct vi_id *guest);
+/* The same for all guests that are in no environment. */
+double policy_unmanaged_pct(const struct policy *p);
 /* Returns how much of a guest's disks its migration copies; 0 if it isn't known here. */
 uint64_t policy_disk_kb(const struct policy *p, const struct vi_id *guest);
 /* Bytes per second that a guest sends and receives, and how many of them are known to be exchanged

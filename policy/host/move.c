@@ -41,6 +41,8 @@ const char *policy_stays(struct policy *p, vi_time now, const struct guest_state
         return g->in.why_not;
     if (rule)
         return rule;
+    if (g->in.has_turn && !g->short_kb)
+        return "its job takes turns, and only moves as a whole: see `violin queue`";
     if (g->in.pause_s > (double)(g->in.max_pause ? g->in.max_pause : p->cfg.max_pause) / 1e6)
         return "it would stand still for longer than `max-pause`";
     if (!g->measured)

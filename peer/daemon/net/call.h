@@ -62,6 +62,7 @@ enum call_method {
     CALL_RECOVERY = 60,    /* have you originals of these recovered guests? (apart/claim.h) */
     CALL_REPLICA = 61,     /* a receiver's question to a source (replicas/wire.h) */
     CALL_PLACE = 62,       /* your summary, with all new guests (provision/place/loads.h) */
+    CALL_TURNS = 63,       /* told: a message about jobs' turns (policy/turns/wire.h) */
     CALL_REMOTE = 56,      /* carry out this call of the control socket (remote/wire.h) */
     CALL_ROSTER = 57       /* which guests or disks have you? (remote/roster_wire.h) */
 };

@@ -24,6 +24,8 @@ unsigned senders_of_channel(unsigned channel)
 unsigned senders_of_call(unsigned method)
 {
     switch ((enum call_method)method) {
+    case CALL_TURNS: return SENDER_MEMBER | SENDER_FEDERATED; /* its core judges each message */
+
     case CALL_RIGHTS:
     case CALL_REDIRECT: return SENDER_FEDERATED;
 

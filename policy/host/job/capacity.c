@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "policy/host/job/served.h"
+#include "policy/host/visitors.h"
 
 #define SMOOTH 0.2 /* the weight of the latest evaluation in dom0's use */
 /* The capacity follows dom0's use only in such steps, so that entitlements don't jitter. */
@@ -110,15 +111,32 @@ double capacity_most_unserved(const struct policy *p)
     return saturated_pct > 0 ? fmin(most, policy_unserved(mean, sqrt(variance), enough)) : most;
 }
 
+static double dormant_pct(const struct guest_state *g, vi_time now)
+{
+    double idle_pct = most_pct(g) - g->demand_pct;
+    bool is_starting = g->started_here && now - g->seen_at < STARTING_FOR;
+
+    return runs(g) ? fmax(idle_pct, 0) * (is_starting ? 1 : IDLE_PART) : 0;
+}
+
 void capacity_count_dormant(struct policy *p, vi_time now, const struct policy_snapshot *s)
 {
     p->load.dormant_pct = s->reserved_pct;
-    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
-        if (!runs(g))
-            continue;
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+        p->load.dormant_pct += dormant_pct(g, now);
+}
 
-        double idle_pct = most_pct(g) - g->demand_pct;
-        bool is_starting = g->started_here && now - g->seen_at < STARTING_FOR;
-        p->load.dormant_pct += fmax(idle_pct, 0) * (is_starting ? 1 : IDLE_PART);
-    }
+struct policy_claim policy_claim(const struct policy *p, vi_time now, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+
+    if (!g)
+        return (struct policy_claim){0};
+    return (struct policy_claim){!g->awaited, g->demand_pct, dormant_pct(g, now),
+                                 visitors_yielding_pct(g)};
+}
+
+double policy_unmanaged_pct(const struct policy *p)
+{
+    return p->unmanaged_pct;
 }

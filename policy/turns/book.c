@@ -1,0 +1,452 @@
+/* The representative's book of hosts and jobs: it takes their messages in, forgets who is silent,
+ * and has a decision made after each change and once a period. */
+#include "policy/turns/internal.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define GRACE_PERIODS 2 /* in which a new representative hears from all hosts */
+#define DECISION_GAP  (20 * VI_MSEC)
+/* A job ends on all its hosts at once, but their reports don't come at once. */
+#define ENDING_TAKES (60 * VI_MSEC)
+
+_Static_assert(TURN_JOBS <= ID_INDEX_PLACES && TURN_HOSTS <= ID_INDEX_PLACES, "each has an index");
+
+bool turns_knows_all(const struct turns *s, vi_time now)
+{
+    return s->represents_since && now >= s->represents_since + GRACE_PERIODS * s->cfg.period;
+}
+
+static void note_news(struct turn_book *b, vi_time when)
+{
+    b->has_news = true;
+    b->decide_at = turn_sooner(b->decide_at, when > b->decided + DECISION_GAP
+                                                 ? when
+                                                 : b->decided + DECISION_GAP);
+}
+
+/* ---- hosts ---- */
+
+/* NULL: the first `most` places are taken. */
+static struct turn_host *host_of(struct turn_book *b, const struct vi_id *id, unsigned most)
+{
+    unsigned at = id_index_find(&b->hosts, id);
+    if (at != ID_INDEX_NONE)
+        return &b->host[at];
+
+    for (at = 0; at < most && b->host[at].used;)
+        at++;
+    if (at == most)
+        return NULL;
+
+    b->host[at] = (struct turn_host){.used = true, .id = *id};
+    b->n_hosts += at == b->n_hosts;
+    id_index_put(&b->hosts, at, id);
+    return &b->host[at];
+}
+
+static void set_room(struct turn_host *h, vi_time now, struct turn_room room)
+{
+    h->is = room;
+    h->is.takes_nodes &= now >= h->deaf_until;
+    if (room.all_cpus > h->most_cpus)
+        h->most_cpus = room.all_cpus;
+}
+
+/* A host without jobs doesn't report, so all its load is that of other guests. */
+static void take_summary(struct turns *s, vi_time now, const struct policy_peer *p)
+{
+    struct turn_host *h = host_of(s->book, &p->id, TURN_HOSTS / 2);
+    if (!h || turn_line_is_up(s, now, &h->line))
+        return;
+
+    const struct policy_load *l = &p->load;
+    set_room(h, now, turn_room_of(l, l->demand_pct + l->dormant_pct, l->yielding_pct));
+    h->is.takes_nodes &= p->age <= POLICY_FRESH;
+    h->is_known = true;
+}
+
+static void refresh_hosts(struct turns *s, vi_time now)
+{
+    const struct turns_hooks *hooks = &s->cfg.hooks;
+    struct policy_peer p = {s->cfg.self, *policy_own_load(s->cfg.policy), 0};
+    struct turn_book *b = s->book;
+
+    for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++) {
+        h->is_known = turn_line_is_up(s, now, &h->line);
+        if (!h->is_known)
+            h->is = (struct turn_room){.speed = h->is.speed};
+    }
+
+    take_summary(s, now, &p);
+    for (size_t pos = 0; hooks->next_peer(hooks->domains.arg, now, &pos, &p);)
+        take_summary(s, now, &p);
+
+    for (unsigned i = 0; i < b->n_jobs; i++)
+        for (unsigned k = 0; k < b->order[i]->n_spots; k++)
+            b->order[i]->spot[k].host->is_known = true;
+    for (unsigned i = 0; i < b->n_hosts; i++)
+        if (b->host[i].used && !b->host[i].is_known) {
+            id_index_drop(&b->hosts, i);
+            b->host[i] = (struct turn_host){0};
+        }
+    b->refreshed = now;
+}
+
+static void take_room(struct turns *s, vi_time now, const struct vi_id *from,
+                      const struct turn_msg *m)
+{
+    struct turn_host *h = host_of(s->book, from, TURN_HOSTS);
+    enum turn_news news = h ? turn_line_hear(&h->line, now, from, m) : TURN_OUTDATED;
+    if (news == TURN_OUTDATED)
+        return;
+
+    set_room(h, now, m->room);
+    if (news == TURN_NEWS)
+        note_news(s->book, now + ENDING_TAKES);
+    (void)turn_line_say(s, now, &h->line, TURN_SERVER, from,
+                        &(struct turn_msg){.kind = TURN_MSG_ORDER});
+}
+
+/* ---- jobs ---- */
+
+struct turn_job *turn_job_find(const struct turn_book *b, const struct vi_id *env)
+{
+    unsigned at = b ? id_index_find(&b->jobs, env) : ID_INDEX_NONE;
+
+    return at == ID_INDEX_NONE ? NULL : b->by_slot[at];
+}
+
+/* An environment that isn't known yet is taken for one of this domain without a `run-time`. */
+static void read_terms(const struct turns *s, struct turn_job *j)
+{
+    const struct turns_hooks *h = &s->cfg.hooks;
+
+    if (h->terms(h->domains.arg, &j->env, &j->terms) &&
+        h->domains.env(h->domains.arg, &j->env, &j->is))
+        return;
+    j->terms = (struct turn_terms){0};
+    j->is = (struct envmove_env){.at_home = true};
+}
+
+/* NULL: there is no room for another. */
+static struct turn_job *job_of(struct turns *s, vi_time now, const struct vi_id *env)
+{
+    struct turn_book *b = s->book;
+    struct turn_job *j = turn_job_find(b, env);
+    if (j || b->n_jobs == TURN_JOBS || !(j = calloc(1, sizeof *j)))
+        return j;
+
+    j->env = *env;
+    j->known_since = j->whole_at = now;
+    while (b->by_slot[j->slot])
+        j->slot++;
+    b->by_slot[j->slot] = b->order[b->n_jobs++] = j;
+    id_index_put(&b->jobs, j->slot, env);
+    read_terms(s, j);
+    return j;
+}
+
+static void free_job(struct turn_job *j)
+{
+    free(j->spot);
+    free(j->away);
+    free(j);
+}
+
+/* They are in the order of their hosts' ids, so that each representative pairs them alike. */
+struct turn_spot *turn_spot_of(struct turn_job *j, struct turn_host *h, vi_time now)
+{
+    unsigned at = 0;
+
+    while (at < j->n_spots && vi_id_compare(&j->spot[at].host->id, &h->id) < 0)
+        at++;
+    if (at < j->n_spots && j->spot[at].host == h)
+        return &j->spot[at];
+
+    struct turn_spot *all = turn_grown(j->spot, j->n_spots, sizeof *all);
+    if (!all)
+        return NULL;
+
+    memmove(&all[at + 1], &all[at], (j->n_spots++ - at) * sizeof *all);
+    all[at] = (struct turn_spot){h, .line.heard_at = now};
+    j->spot = all;
+    return &all[at];
+}
+
+/* The hosts have kept what the last representative has decided. */
+static void inherit(const struct turns *s, vi_time now, struct turn_job *j, struct turn_spot *x,
+                    const struct turn_msg *m)
+{
+    if (now - j->known_since > turn_lease(s))
+        return;
+
+    j->used_s = fmax(j->used_s, m->times.used_s);
+    j->waited_s = fmax(j->waited_s, m->times.waited_s);
+    if (m->report.hosts > j->hosts_known) {
+        j->hosts_known = m->report.hosts;
+        j->has_lost_host = true;
+    }
+    if (turns_knows_all(s, now))
+        return;
+
+    j->is_parked |= m->report.is_parked;
+    x->part = m->report.part;
+    if (x->part.is_planned) {
+        j->is_planned = true;
+        j->planned_at = j->progress_at = now;
+    }
+}
+
+static enum turn_news take_report(struct turns *s, vi_time now, struct turn_job *j,
+                                  const struct vi_id *from, const struct turn_msg *m)
+{
+    struct turn_host *h = host_of(s->book, from, TURN_HOSTS);
+    struct turn_spot *x = h ? turn_spot_of(j, h, now) : NULL;
+    if (!x)
+        return TURN_OUTDATED;
+
+    bool is_first = !x->line.stamp && !x->line.heard_stamp;
+    enum turn_news news = turn_line_hear(&x->line, now, from, m);
+    if (news != TURN_NEWS)
+        return news;
+
+    if (is_first)
+        inherit(s, now, j, x, m);
+    else if (m->report.failures > x->is.failures && j->is_planned)
+        j->has_failed = true;
+    note_news(s->book, m->report.running < x->is.running ? now + ENDING_TAKES : now);
+    x->is = m->report;
+    return news;
+}
+
+/* ---- wishes ---- */
+
+/* Only an environment's home makes and starts its nodes, and only another domain brings them. */
+static bool may_wish(const struct turns *s, const struct turn_job *j, const struct vi_id *from,
+                     const struct vi_id *domain, enum turn_wish_kind kind)
+{
+    const struct turns_hooks *h = &s->cfg.hooks;
+    bool is_from_home = domain ? vi_id_equal(domain, &j->is.home) : j->is.at_home;
+
+    if (kind == TURN_WISH_NONE)
+        return true;
+    if (!j->terms.run_time_s || !j->is.allowed)
+        return false;
+    if (kind != TURN_WISH_MOVE)
+        return is_from_home && (domain || h->may_wish(h->domains.arg, from));
+    return domain && (!h->domains.allows || h->domains.allows(h->domains.arg, &j->env, domain));
+}
+
+static void expect_stopped_nodes(struct turn_book *b, vi_time now, struct turn_job *j)
+{
+    for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++)
+        if (h->used && turn_place_nodes_on(&j->wish.request.at, &h->id))
+            (void)turn_spot_of(j, h, now);
+}
+
+static void begin_attempt(struct turns *s, vi_time now, struct turn_job *j,
+                          const struct turn_wish *w)
+{
+    bool had_wish = j->wish.request.kind != TURN_WISH_NONE;
+
+    if (had_wish && w->request.kind != TURN_WISH_NONE)
+        turn_plan_end(j);
+    if (had_wish)
+        turn_away_end(s, now, j, w->request.was_refused);
+    j->wish = *w;
+    j->wished_at = now;
+    j->answer = (struct turn_answer){0};
+
+    if (w->request.kind != TURN_WISH_NONE && now > s->book->refreshed + VI_SEC)
+        refresh_hosts(s, now);
+    if (w->request.kind == TURN_WISH_START && vi_id_is_zero(&w->request.domain))
+        expect_stopped_nodes(s->book, now, j);
+}
+
+/* A job has one wish at a time. Whoever gets no answer asks again. */
+static enum turn_news take_wish(struct turns *s, vi_time now, struct turn_job *j,
+                                const struct vi_id *from, const struct vi_id *domain,
+                                const struct turn_msg *m)
+{
+    const struct turn_request *had = &j->wish.request, *r = &m->wish.request;
+    bool is_same_asker =
+        domain ? vi_id_equal(domain, &j->asker) : vi_id_equal(from, &j->wish_line.peer);
+
+    read_terms(s, j);
+    if ((had->kind != TURN_WISH_NONE && !is_same_asker) || !may_wish(s, j, from, domain, r->kind))
+        return TURN_OUTDATED;
+
+    enum turn_news news = turn_line_hear(&j->wish_line, now, from, m);
+    if (news != TURN_OUTDATED && r->kind != TURN_WISH_NONE && !j->shape.is_active) {
+        j->used_s = m->times.used_s;
+        j->waited_s = fmax(j->waited_s, m->times.waited_s);
+    }
+    if (news != TURN_NEWS)
+        return news;
+
+    struct turn_wish w = m->wish;
+    if (domain) /* it isn't passed on a second time */
+        w.request.domain = (struct vi_id){0};
+    j->asker = domain ? *domain : (struct vi_id){0};
+    if (r->kind != had->kind || r->attempt != had->attempt || w.is_firm != j->wish.is_firm)
+        begin_attempt(s, now, j, &w);
+    j->wish = w;
+    note_news(s->book, now);
+    return news;
+}
+
+static void take_row(vi_time now, struct turn_job *j, const struct vi_id *domain,
+                     const struct turn_msg *m)
+{
+    bool is_of_other_domain = j->abroad.nodes && !vi_id_equal(domain, &j->abroad.domain);
+    if (!m->row.nodes && is_of_other_domain)
+        return; /* it has moved on from there */
+
+    j->abroad = m->row;
+    j->abroad.env = j->env;
+    j->abroad.domain = *domain;
+    j->abroad.used_s = m->times.used_s;
+    j->abroad.waited_s = m->times.waited_s;
+    j->abroad.until_s = m->times.until_s;
+    j->abroad_at = now;
+}
+
+/* ---- messages ---- */
+
+/* Another domain can't fill the book with environments that don't exist. */
+static bool may_concern(const struct turns *s, const struct vi_id *domain, const struct turn_msg *m)
+{
+    const struct envmove_hooks *h = &s->cfg.hooks.domains;
+    struct envmove_env e;
+
+    if (!domain)
+        return m->kind == TURN_MSG_ROOM || m->kind == TURN_MSG_REPORT || m->kind == TURN_MSG_WISH;
+    if (m->kind == TURN_MSG_ANSWER)
+        return turn_job_find(s->book, &m->env);
+    if (!h->env(h->arg, &m->env, &e))
+        return false;
+    return m->kind == TURN_MSG_WISH || (m->kind == TURN_MSG_ROW && e.at_home &&
+                                        (!h->allows || h->allows(h->arg, &m->env, domain)));
+}
+
+void turn_book_message(struct turns *s, vi_time now, const struct vi_id *from,
+                       const struct vi_id *domain, const struct turn_msg *m)
+{
+    if (!may_concern(s, domain, m) || (!s->book && !(s->book = calloc(1, sizeof *s->book))))
+        return;
+    if (m->kind == TURN_MSG_ROOM) {
+        take_room(s, now, from, m);
+        return;
+    }
+
+    struct turn_book *b = s->book;
+    struct turn_job *j = job_of(s, now, &m->env);
+    enum turn_news news = TURN_OUTDATED;
+    if (!j)
+        return;
+
+    if (m->kind == TURN_MSG_REPORT)
+        news = take_report(s, now, j, from, m);
+    else if (m->kind == TURN_MSG_WISH)
+        news = take_wish(s, now, j, from, domain, m);
+    else if (m->kind == TURN_MSG_ROW)
+        take_row(now, j, domain, m);
+    else if ((news = turn_away_answered(j, now, from, domain, m)) == TURN_NEWS)
+        note_news(b, now);
+
+    if (news == TURN_SAME && !b->has_news)
+        b->send_at = turn_sooner(b->send_at, turn_job_say(s, now, j));
+}
+
+/* ---- time ---- */
+
+static bool is_gone(const struct turns *s, vi_time now, const struct turn_job *j)
+{
+    bool is_abroad = j->abroad.nodes && now - j->abroad_at < turn_lease(s);
+
+    return !j->n_spots && j->wish.request.kind == TURN_WISH_NONE && turn_away_is_over(j) &&
+           !is_abroad;
+}
+
+static void say_all(struct turns *s, vi_time now)
+{
+    struct turn_book *b = s->book;
+    unsigned kept = 0;
+
+    b->send_at = VI_NEVER;
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        struct turn_job *j = b->order[i];
+
+        b->send_at = turn_sooner(b->send_at, turn_job_say(s, now, j));
+        if (!is_gone(s, now, j)) {
+            b->order[kept++] = j;
+            continue;
+        }
+        id_index_drop(&b->jobs, j->slot);
+        b->by_slot[j->slot] = NULL;
+        free_job(j);
+    }
+    b->n_jobs = kept;
+}
+
+void turn_book_decide(struct turns *s, vi_time now)
+{
+    struct turn_book *b = s->book;
+    double passed_s = b->decided ? (double)(now - b->decided) / VI_SEC : 0;
+    bool is_periodic = now >= b->refreshed + s->cfg.period;
+
+    b->decided = now;
+    b->has_news = false;
+    if (is_periodic)
+        refresh_hosts(s, now);
+    b->decide_at = b->refreshed + s->cfg.period;
+
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        read_terms(s, b->order[i]);
+        turn_job_update(s, now, b->order[i], passed_s);
+    }
+    if (turns_knows_all(s, now))
+        turn_decide(s, now);
+    else
+        turn_decide_by(b, s->represents_since + GRACE_PERIODS * s->cfg.period);
+}
+
+void turn_decide_by(struct turn_book *b, vi_time when)
+{
+    if (when > b->decided)
+        b->decide_at = turn_sooner(b->decide_at, when);
+}
+
+static bool is_unused(const struct turns *s, vi_time now)
+{
+    const struct turn_book *b = s->book;
+
+    for (const struct turn_host *h = b->host; !b->n_jobs && h < b->host + b->n_hosts; h++)
+        if (turn_line_is_up(s, now, &h->line))
+            return false;
+    return !b->n_jobs;
+}
+
+void turn_book_tick(struct turns *s, vi_time now)
+{
+    struct turn_book *b = s->book;
+
+    if (now >= b->decide_at)
+        turn_book_decide(s, now);
+    else if (b->has_news || now < b->send_at)
+        return;
+
+    say_all(s, now);
+    if (is_unused(s, now))
+        turn_book_close(s);
+}
+
+void turn_book_close(struct turns *s)
+{
+    for (unsigned i = 0; s->book && i < s->book->n_jobs; i++)
+        free_job(s->book->order[i]);
+    free(s->book);
+    s->book = NULL;
+}

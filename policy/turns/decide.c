@@ -1,0 +1,516 @@
+/* One decision, in two passes over the jobs in their order.
+ *
+ * The first gives turns. Each job claims its CPUs if those ahead have left them, and otherwise
+ * looks for another place. The second says who runs: CPUs that are only kept for nodes to come are
+ * used by the jobs that have them now. */
+#include "policy/turns/internal.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "peer/base/amount.h"
+
+/* A job only moves if that saves this part of the cost of staying. */
+#define WORTH_MOVING TUNE(WORTH_MOVING, 0.05)
+/* The part of a live migration's time that a running job loses. */
+#define RUNNING_LOSS TUNE(RUNNING_LOSS, 0.3)
+#define HANDOVER_S   0.5 /* of each node, beside its copy */
+#define HARM_ROUNDED 1e-6
+
+#define EACH_SPOT(j, x) for (x = (j)->spot; x < (j)->spot + (j)->n_spots; x++)
+
+struct decision {
+    struct turns *s;
+    struct turn_book *b;
+    vi_time now;
+    unsigned position;
+    struct turn_job *j; /* the one there */
+
+    /* Of the jobs so far. */
+    double cpu_s;        /* that they are expected to need */
+    double first_end_s;  /* of those that have their turn */
+    bool has_unparkable; /* so rank alone doesn't get a job its turn */
+    bool has_closed_hosts;
+};
+
+/* ---- the order ---- */
+
+static bool holds_fast(const struct turn_job *j)
+{
+    return j->is_planned || (j->shape.is_active && !j->shape.may_be_parked);
+}
+
+static bool comes_before(const struct turn_job *a, const struct turn_job *b)
+{
+    return holds_fast(a) != holds_fast(b) ? holds_fast(a) : a->rank < b->rank;
+}
+
+/* Few jobs have changed places since the last decision, so this takes linear time. Equal ones stay
+ * in the order in which they have come. */
+static void sort_jobs(struct turn_book *b)
+{
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        struct turn_job *j = b->order[i];
+        unsigned at = i;
+
+        j->rank = j->shape.is_active || turn_job_is_wished(j) ? turn_rank(j) : INFINITY;
+        for (; at > 0 && comes_before(j, b->order[at - 1]); at--)
+            b->order[at] = b->order[at - 1];
+        b->order[at] = j;
+    }
+}
+
+static void prepare_hosts(struct turn_book *b)
+{
+    b->top_speed = b->widest = b->cpus = 0;
+    memset(b->most_nodes, -1, sizeof b->most_nodes);
+
+    for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++) {
+        h->ahead = h->behind = 0;
+        h->free_kb = (int64_t)h->is.kb;
+        h->has_newcomer = false;
+        h->last = NULL;
+        h->busy_s = h->closed_s = 0;
+        if (!h->is.takes_nodes)
+            continue;
+
+        b->top_speed = (uint32_t)vi_greater(b->top_speed, h->is.speed);
+        b->widest = (unsigned)vi_greater(b->widest, h->is.all_cpus);
+        b->cpus += h->is.cpus;
+    }
+}
+
+static void keep_planned_memory(const struct turn_job *j)
+{
+    const struct turn_spot *x;
+
+    EACH_SPOT(j, x)
+        x->host->free_kb -= (int64_t)(vi_excess(x->part.gets, x->is.running) * j->shape.node_kb);
+}
+
+static void count_what_jobs_have(struct turn_book *b)
+{
+    const struct turn_spot *x;
+
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        struct turn_job *j = b->order[i];
+
+        keep_planned_memory(j);
+        EACH_SPOT(j, x) {
+            x->host->free_kb -= (int64_t)x->is.kb;
+            x->host->behind += j->has_turn ? (int)x->is.vcpus : 0;
+        }
+    }
+}
+
+/* ---- claims ---- */
+
+static int claim_at(const struct turn_job *j, const struct turn_spot *x)
+{
+    bool has_all = x->part.gets == x->is.running + x->is.stopped;
+
+    return (int)(j->is_planned && !has_all ? x->part.gets * j->shape.node_vcpus : x->is.vcpus);
+}
+
+static void claim(struct decision *d, bool is_newcomer)
+{
+    struct turn_job *j = d->j;
+    const struct turn_spot *x;
+
+    j->has_turn = true;
+    j->why = TURN_WHY_NONE;
+    j->until_s = turn_left_s(j);
+    EACH_SPOT(j, x) {
+        if (!claim_at(j, x))
+            continue;
+        x->host->ahead += claim_at(j, x);
+        x->host->has_newcomer |= is_newcomer;
+        x->host->busy_s = fmax(x->host->busy_s, j->until_s);
+        x->host->last = j;
+    }
+    d->first_end_s = fmin(d->first_end_s, j->until_s);
+}
+
+/* Only other jobs park a job. One that has run may go on beside ordinary guests that have grown,
+ * or they would park and resume it all the time. */
+static bool is_left_to(const struct turn_job *j, const struct turn_spot *x, bool had_turn)
+{
+    const struct turn_host *h = x->host;
+    int cpus = had_turn && !h->has_newcomer ? (int)h->most_cpus : turn_cpus_for(j, h);
+
+    return !x->is.running || !h->ahead || h->ahead + (int)x->is.vcpus <= cpus;
+}
+
+/* False: the job's `parked_for` and `until_s` say who is in its way. */
+static bool has_its_cpus(struct turn_job *j)
+{
+    const struct turn_spot *x;
+    bool has_all = true;
+
+    j->until_s = 0;
+    EACH_SPOT(j, x) {
+        if (is_left_to(j, x, j->has_turn))
+            continue;
+        if (has_all || x->host->busy_s > j->until_s) {
+            j->until_s = x->host->busy_s;
+            j->parked_for = x->host->last->env;
+        }
+        has_all = false;
+    }
+    return has_all;
+}
+
+static void wait_in_place(struct turn_job *j)
+{
+    const struct turn_spot *x;
+
+    j->has_turn = false;
+    j->why = TURN_WHY_JOBS;
+    EACH_SPOT(j, x)
+        if (!is_left_to(j, x, false))
+            x->host->busy_s = j->until_s + turn_left_s(j);
+}
+
+/* ---- looking for a place ---- */
+
+/* Hosts send and receive side by side, each one node after the other. 0: none would migrate. */
+static double rearranging_s(const struct turn_book *b, const struct turn_job *j)
+{
+    uint64_t most = 0;
+
+    for (const struct turn_host *h = b->host; h < b->host + b->n_hosts; h++)
+        most = vi_greater(most, vi_excess(h->picks, h->own) + vi_excess(h->own, h->picks));
+    return (double)most * (j->shape.copy_s + HANDOVER_S);
+}
+
+static void take_picks(struct decision *d)
+{
+    if (!turn_plan_begin(d->b, d->now, d->j))
+        return;
+
+    turn_away_end(d->s, d->now, d->j, false);
+    keep_planned_memory(d->j);
+    claim(d, true);
+}
+
+static bool is_ideal(const struct decision *d, const struct turn_quote *q)
+{
+    struct turn_quote ideal = turn_ideal(d->b, d->j);
+
+    return turn_cost(d->b, d->j, q, 0) <= turn_cost(d->b, d->j, &ideal, 0);
+}
+
+/* Takes the cheapest place here or in another domain, if it costs less than `cost`. `loss` is the
+ * part of a migration's time that the job loses. */
+static void take_best_place(struct decision *d, double cost, double loss)
+{
+    struct turn_job *j = d->j;
+    struct turn_quote ideal = turn_ideal(d->b, j), here;
+    bool fits = turn_fit(d->b, d->position, &here);
+    double copy_s = fits && j->shape.running ? rearranging_s(d->b, j) : 0;
+    bool is_other_place = fits && (copy_s > 0 || !j->shape.running);
+    bool is_better = is_other_place && turn_cost(d->b, j, &here, loss * copy_s) < cost;
+
+    if (is_better)
+        cost = turn_cost(d->b, j, &here, loss * copy_s);
+
+    bool may_gain_abroad = !(is_better && is_ideal(d, &here)) &&
+                           turn_cost(d->b, j, &ideal, turn_away_least_s(d->s, j)) < cost;
+    if (!may_gain_abroad)
+        turn_away_end(d->s, d->now, j, false);
+    else if (!turn_away_ask(d->s, d->now, j) || turn_away_choose(d->s, d->now, j, cost))
+        return;
+
+    if (is_better)
+        take_picks(d);
+}
+
+/* What its hosts' speed and other guests cost it, after `wait_s`. */
+static double staying_cost(const struct decision *d, double wait_s)
+{
+    const struct turn_job *j = d->j;
+    struct turn_quote q = {.hosts = j->shape.hosts};
+    const struct turn_spot *x;
+    double crowding = 1;
+
+    EACH_SPOT(j, x) {
+        if (!x->is.running)
+            continue;
+        if (!q.speed || x->host->is.speed < q.speed)
+            q.speed = x->host->is.speed;
+
+        int wanted = (int)x->is.vcpus + (wait_s > 0 ? 0 : x->host->ahead);
+        crowding = fmax(crowding, wanted / fmax(turn_cpus_for(j, x->host), 0.1));
+    }
+    return turn_cost(d->b, j, &q, turn_expected_s(wait_s + (crowding - 1) * turn_left_s(j)));
+}
+
+static void look_for_better_place(struct decision *d, bool has_cpus)
+{
+    struct turn_job *j = d->j;
+    struct turn_quote ideal = turn_ideal(d->b, j);
+    double cost = (1 - WORTH_MOVING) * staying_cost(d, has_cpus ? 0 : j->until_s);
+    double loss = has_cpus ? RUNNING_LOSS : 1;
+    bool may_pay = turn_cost(d->b, j, &ideal, loss * (j->shape.copy_s + HANDOVER_S)) < cost;
+
+    if (!j->shape.is_movable || d->now < j->stays_until || !may_pay) {
+        turn_away_end(d->s, d->now, j, false);
+        return;
+    }
+    if (has_cpus && d->now < j->looks_at)
+        return; /* or each decision would look at all hosts for each job */
+
+    j->looks_at = d->now + d->s->cfg.period;
+    take_best_place(d, cost, loss);
+}
+
+/* ---- the first pass ---- */
+
+static void answer(struct turn_job *j, enum turn_answer_kind is)
+{
+    j->answer = (struct turn_answer){.is = is, .why = j->why};
+}
+
+static void go_on_or_wait(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    bool had_turn = j->has_turn, has_cpus = !j->shape.may_be_parked || has_its_cpus(j);
+    bool is_going = turn_away_follow(d->s, d->now, j);
+
+    d->has_unparkable |= !j->shape.may_be_parked;
+    if (is_going && !turn_away_is_leaving(j) && has_cpus && !had_turn)
+        turn_away_end(d->s, d->now, j, false);
+    else if (!is_going)
+        look_for_better_place(d, has_cpus);
+
+    if (turn_away_is_leaving(j))
+        j->has_turn = false;
+    else if (!j->is_planned && has_cpus)
+        claim(d, !had_turn);
+    else if (!j->is_planned)
+        wait_in_place(j);
+
+    /* Further nodes of a job that has its turn just join it. */
+    answer(j, j->wish.request.kind == TURN_WISH_MOVE ? ANSWER_WAITS : ANSWER_PLACED);
+}
+
+static bool is_within(const struct envmove_limits *sum, const struct envmove_limits *limits)
+{
+    return sum->guests <= limits->guests && sum->kb <= limits->kb && sum->pct <= limits->pct;
+}
+
+static void add_size(struct envmove_limits *sum, const struct turn_job *j, bool has_cpus)
+{
+    sum->guests += j->shape.nodes;
+    sum->kb += j->shape.nodes * j->shape.node_kb;
+    sum->pct += has_cpus ? 100.0 * j->shape.vcpus : 0;
+}
+
+/* The leases of its nodes count its home's other guests, too. */
+static bool exceeds_limits(const struct turn_book *b, struct turn_job *j)
+{
+    struct envmove_limits sum = {0};
+
+    add_size(&sum, j, true);
+    bool fits_alone = is_within(&sum, &j->is.limits);
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        const struct turn_job *o = b->order[i];
+
+        if (o != j && (o->shape.running || o->is_planned) && vi_id_equal(&o->is.home, &j->is.home))
+            add_size(&sum, o, o->shape.is_active || o->is_planned);
+    }
+    if (is_within(&sum, &j->is.limits))
+        return false;
+
+    j->why = TURN_WHY_LIMITS;
+    answer(j, fits_alone ? ANSWER_WAITS : ANSWER_NEVER);
+    return true;
+}
+
+/* Stopped nodes only take their disks along. */
+static bool fit_stopped_nodes(struct decision *d, struct turn_quote *out)
+{
+    const struct turn_job *j = d->j;
+    struct turn_quote elsewhere;
+    bool may_move = j->shape.is_movable && !j->shape.running && d->now >= j->stays_until &&
+                    turn_fit(d->b, d->position, &elsewhere);
+    double cost = may_move ? turn_cost(d->b, j, &elsewhere, rearranging_s(d->b, j)) : INFINITY;
+
+    if (turn_fit_in_place(d->b, d->position, out) && turn_cost(d->b, j, out, 0) <= cost)
+        return true;
+    return may_move && turn_fit(d->b, d->position, out);
+}
+
+static void place_for_asker(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    bool starts = j->wish.request.kind == TURN_WISH_START;
+    struct turn_quote q;
+
+    if (!(starts ? fit_stopped_nodes(d, &q) : turn_fit(d->b, d->position, &q)))
+        answer(j, ANSWER_WAITS);
+    else if (!j->is.at_home && exceeds_limits(d->b, j))
+        return;
+    else if (j->wish.is_firm && q.harm <= j->wish.most_harm + HARM_ROUNDED)
+        take_picks(d);
+    else
+        j->answer = (struct turn_answer){.is = ANSWER_QUOTE, .quote = q};
+}
+
+/* Where jobs can't be parked, or memory is what lacks, later jobs would pass it for ever. So its
+ * hosts only take jobs that end before those that are there. */
+static void close_hosts_if_overdue(struct decision *d)
+{
+    const struct turn_job *j = d->j;
+    bool is_passed = j->why == TURN_WHY_MEMORY || (j->why == TURN_WHY_JOBS && d->has_unparkable);
+    double busy_s = 1;
+
+    if (d->has_closed_hosts || !j->wish.is_firm || !is_passed || !turn_is_overdue(j) ||
+        !turn_fit_alone(d->b, j))
+        return;
+
+    d->has_closed_hosts = true;
+    for (const struct turn_host *h = d->b->host; h < d->b->host + d->b->n_hosts; h++)
+        busy_s = h->picks ? fmax(busy_s, h->busy_s) : busy_s;
+    for (struct turn_host *h = d->b->host; h < d->b->host + d->b->n_hosts; h++)
+        h->closed_s = h->picks ? busy_s : 0;
+}
+
+static void go_on_waiting(struct decision *d)
+{
+    struct turn_job *j = d->j;
+
+    if (j->wish.request.kind != TURN_WISH_START && d->now >= j->judged_at + d->s->cfg.period) {
+        j->never = turn_never_fits(d->b, j);
+        j->judged_at = d->now;
+    }
+    if (j->never)
+        j->why = j->never;
+    answer(j, j->never && turn_away_never_fits(j) ? ANSWER_NEVER : ANSWER_WAITS);
+
+    bool waits_for_jobs = isfinite(d->first_end_s) && !j->never && j->why != TURN_WHY_GUESTS;
+    j->until_s = waits_for_jobs ? fmax(d->first_end_s, d->cpu_s / fmax(d->b->cpus, 1)) : 0;
+    close_hosts_if_overdue(d);
+}
+
+static void grant_wish(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    const struct turn_request *r = &j->wish.request;
+    bool is_own = vi_id_is_zero(&j->asker);
+
+    if (!vi_id_is_zero(&r->domain))
+        turn_away_bind(d->now, j, &r->domain);
+    if (turn_away_follow(d->s, d->now, j))
+        return;
+
+    answer(j, ANSWER_WAITS);
+    if (r->kind == TURN_WISH_START && turn_job_awaits_reports(d->b, d->now, j))
+        return;
+
+    /* Nodes of it are here already, or the hosts of its stopped ones are silent. */
+    bool is_unplaceable = r->kind == TURN_WISH_START ? !j->shape.nodes : j->shape.running > 0;
+    if (j->wish.is_taken || (is_unplaceable && r->kind != TURN_WISH_MOVE))
+        answer(j, ANSWER_PLACED);
+    else if (is_own && r->kind == TURN_WISH_MAKE)
+        take_best_place(d, INFINITY, 0);
+    else if (!is_unplaceable)
+        place_for_asker(d);
+
+    if (!j->is_planned && !turn_away_is_chosen(j) && j->answer.is == ANSWER_WAITS)
+        go_on_waiting(d);
+}
+
+static void consider(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    const struct turn_spot *x;
+
+    EACH_SPOT(j, x)
+        x->host->behind -= j->has_turn ? (int)x->is.vcpus : 0;
+
+    j->why = TURN_WHY_NONE;
+    if (j->is_planned)
+        claim(d, false);
+    else if (j->shape.is_active)
+        go_on_or_wait(d);
+    else if (turn_job_is_wished(j))
+        grant_wish(d);
+    else if (!turn_away_follow(d->s, d->now, j))
+        turn_away_end(d->s, d->now, j, false);
+
+    if (j->is_planned)
+        answer(j, turn_plan_is_ready(j) ? ANSWER_PLACED : ANSWER_PLACING);
+    if (j->shape.is_active || (j->wish.is_firm && !turn_away_is_chosen(j)))
+        d->cpu_s += j->shape.vcpus * turn_left_s(j);
+}
+
+/* ---- the second pass; `ahead` counts the CPUs that are in use ---- */
+
+static bool is_on_its_way(const struct turn_job *j)
+{
+    return j->is_planned && (!turn_job_is_wished(j) || j->wish.is_parked);
+}
+
+static bool runs_by_right(const struct turn_job *j)
+{
+    return !j->shape.may_be_parked || j->has_lost_host || (j->has_turn && !is_on_its_way(j));
+}
+
+static void run(struct turn_job *j)
+{
+    const struct turn_spot *x;
+
+    j->is_parked = false;
+    EACH_SPOT(j, x)
+        if (x->is.running) {
+            x->host->ahead += (int)x->is.vcpus;
+            x->host->last = j;
+        }
+}
+
+static void run_if_cpus_are_unused(struct turn_job *j)
+{
+    const struct turn_spot *x;
+
+    j->is_parked = j->is_planned && j->wish.is_parked; /* its other nodes are parked abroad */
+    EACH_SPOT(j, x)
+        if (!is_left_to(j, x, false)) {
+            j->is_parked = true;
+            j->parked_for = x->host->last->env;
+        }
+    if (!j->is_parked)
+        run(j);
+}
+
+static void choose_who_runs(struct turn_book *b)
+{
+    for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++)
+        h->ahead = 0;
+
+    for (unsigned i = 0; i < b->n_jobs; i++)
+        if (b->order[i]->shape.is_active && runs_by_right(b->order[i]))
+            run(b->order[i]);
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        struct turn_job *j = b->order[i];
+
+        if (!j->shape.is_active)
+            j->is_parked = j->is_planned && j->wish.is_parked;
+        else if (!runs_by_right(j))
+            run_if_cpus_are_unused(j);
+    }
+}
+
+void turn_decide(struct turns *s, vi_time now)
+{
+    struct decision d = {s, s->book, now, .first_end_s = INFINITY};
+
+    prepare_hosts(d.b);
+    sort_jobs(d.b);
+    count_what_jobs_have(d.b);
+    for (; d.position < d.b->n_jobs; d.position++) {
+        d.j = d.b->order[d.position];
+        consider(&d);
+    }
+    choose_who_runs(d.b);
+}

@@ -1,0 +1,351 @@
+/* Finds a job the fewest and fastest hosts, on which it parks the fewest and latest jobs.
+ *
+ * It begins with the CPUs that no job has, and adds those of the jobs behind it, from the last one
+ * on. Of the first few places that become possible in this way, it takes the cheapest. */
+#include "policy/turns/internal.h"
+
+#include <limits.h>
+
+#include "peer/base/amount.h"
+#include "policy/host/job/served.h"
+
+#define CANDIDATES ((unsigned)TUNE(CANDIDATES, 6))
+
+#define EACH_HOST(b, h) for (h = (b)->host; h < (b)->host + (b)->n_hosts; h++)
+
+/* How many nodes a host could have in the end. */
+typedef unsigned seats_fn(const struct turn_job *j, const struct turn_host *h);
+
+int turn_cpus_for(const struct turn_job *j, const struct turn_host *h)
+{
+    return (int)vi_excess(h->is.cpus, j->is.at_home ? 0 : h->is.lent);
+}
+
+static unsigned seats_in(const struct turn_job *j, int cpus, uint64_t by_memory)
+{
+    uint64_t by_cpus = cpus > 0 ? (unsigned)cpus / j->shape.node_vcpus : 0;
+
+    return (unsigned)vi_lesser(vi_lesser(by_cpus, by_memory), j->terms.is_spread ? 1 : TURN_NODES);
+}
+
+static uint64_t nodes_in(const struct turn_job *j, int64_t kb)
+{
+    return kb > 0 ? (uint64_t)kb / j->shape.node_kb : 0;
+}
+
+static unsigned seats_beside(const struct turn_job *j, const struct turn_host *h, int taken)
+{
+    unsigned running = j->shape.running ? h->own : 0;
+    bool is_closed = h->closed_s > 0 && turn_left_s(j) > h->closed_s;
+
+    if (!h->is.takes_nodes || is_closed)
+        return 0;
+    return seats_in(j, turn_cpus_for(j, h) - taken, running + nodes_in(j, h->free_kb));
+}
+
+static unsigned seats_so_far(const struct turn_job *j, const struct turn_host *h)
+{
+    return seats_beside(j, h, h->ahead + h->behind - h->released);
+}
+
+static unsigned seats_by_rank(const struct turn_job *j, const struct turn_host *h)
+{
+    return seats_beside(j, h, h->ahead);
+}
+
+static unsigned seats_alone(const struct turn_job *j, const struct turn_host *h)
+{
+    return h->is.takes_nodes ? seats_in(j, turn_cpus_for(j, h), nodes_in(j, (int64_t)h->is.kb)) : 0;
+}
+
+static unsigned count_seats(const struct turn_book *b, const struct turn_job *j, seats_fn *seats)
+{
+    const struct turn_host *h;
+    unsigned n = 0;
+
+    EACH_HOST(b, h)
+        n += seats(j, h);
+    return n;
+}
+
+/* ---- packing ---- */
+
+static int free_cpus(const struct turn_job *j, const struct turn_host *h)
+{
+    return turn_cpus_for(j, h) - h->ahead - h->behind;
+}
+
+/* A host that takes all the nodes that are left is best, or else the one that takes most. */
+static bool is_better(const struct turn_job *j, seats_fn *seats, unsigned left,
+                      const struct turn_host *a, const struct turn_host *b)
+{
+    uint64_t on_a = vi_lesser(seats(j, a), left), on_b = vi_lesser(seats(j, b), left);
+    int needs = (int)(on_a * j->shape.node_vcpus);
+    int spare_a = free_cpus(j, a) - needs, spare_b = free_cpus(j, b) - needs;
+
+    if (on_a != on_b)
+        return on_a > on_b;
+    if (seats == seats_alone) /* the choice must not change while jobs come and go */
+        return false;
+    if (vi_lesser(a->own, on_a) != vi_lesser(b->own, on_b))
+        return a->own > b->own;
+    if (spare_a < 0 || spare_b < 0)
+        return spare_a > spare_b;
+    if ((spare_a < (int)a->is.lent) != (spare_b < (int)b->is.lent))
+        return spare_a >= (int)a->is.lent;
+    return spare_a < spare_b; /* whole hosts are left to the next job */
+}
+
+static bool is_as_fast(const struct turn_host *h, uint32_t speed)
+{
+    return !speed || served_speed(h->is.speed, speed) >= 1;
+}
+
+/* The highest speed that enough hosts have. 0: any host will do. */
+static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j, seats_fn *seats)
+{
+    for (uint32_t speed = b->top_speed, next; speed; speed = next) {
+        const struct turn_host *h;
+        unsigned n = 0;
+
+        next = 0;
+        EACH_HOST(b, h)
+            if (is_as_fast(h, speed))
+                n += seats(j, h);
+            else if (h->is.speed > next)
+                next = h->is.speed;
+        if (n >= j->shape.nodes)
+            return speed;
+    }
+    return 0;
+}
+
+/* Sets the hosts' `picks`. There must be enough seats. */
+static void pack(struct turn_book *b, const struct turn_job *j, seats_fn *seats)
+{
+    uint32_t speed = best_speed(b, j, seats);
+    struct turn_host *h;
+
+    EACH_HOST(b, h)
+        h->picks = 0;
+    for (unsigned left = j->shape.nodes; left > 0;) {
+        struct turn_host *best = NULL;
+
+        EACH_HOST(b, h)
+            if (!h->picks && is_as_fast(h, speed) && seats(j, h) &&
+                (!best || is_better(j, seats, left, h, best)))
+                best = h;
+        VI_ASSERT(best);
+        best->picks = (unsigned)vi_lesser(seats(j, best), left);
+        left -= best->picks;
+    }
+}
+
+/* ---- quotes ---- */
+
+static bool is_in_the_way(const struct turn_job *other)
+{
+    for (const struct turn_spot *x = other->spot; x < other->spot + other->n_spots; x++)
+        if (x->is.running && x->host->lacking > 0)
+            return true;
+    return false;
+}
+
+/* Of the hosts' `picks`. The last jobs are parked first. */
+static struct turn_quote quote_of(struct turn_book *b, unsigned position)
+{
+    const struct turn_job *j = b->order[position];
+    struct turn_quote q = {0};
+    struct turn_host *h;
+
+    EACH_HOST(b, h) {
+        h->lacking = h->picks ? (int)(h->picks * j->shape.node_vcpus) - free_cpus(j, h) : 0;
+        q.hosts += h->picks > 0;
+        if (h->picks && (!q.speed || h->is.speed < q.speed))
+            q.speed = h->is.speed;
+    }
+
+    for (unsigned i = b->n_jobs; --i > position;) {
+        const struct turn_job *other = b->order[i];
+        if (!other->has_turn || !is_in_the_way(other))
+            continue;
+
+        q.harm += turn_urgency(other);
+        for (const struct turn_spot *x = other->spot; x < other->spot + other->n_spots; x++)
+            x->host->lacking -= (int)x->is.vcpus;
+    }
+    return q;
+}
+
+struct turn_quote turn_ideal(const struct turn_book *b, const struct turn_job *j)
+{
+    unsigned each = (unsigned)vi_greater(1, seats_in(j, (int)b->widest, TURN_NODES));
+
+    return (struct turn_quote){b->top_speed, (j->shape.nodes + each - 1) / each, 0};
+}
+
+static void begin_quote(struct turn_book *b, const struct turn_job *j)
+{
+    struct turn_host *h;
+
+    EACH_HOST(b, h) {
+        h->released = 0;
+        h->own = h->picks = 0;
+    }
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+        x->host->own = x->is.running + x->is.stopped;
+}
+
+/* Adds another job's CPUs to those that this one may take. Returns the seats that it gains. */
+static unsigned release(const struct turn_job *j, const struct turn_job *other)
+{
+    unsigned gained = 0;
+
+    for (const struct turn_spot *x = other->spot; x < other->spot + other->n_spots; x++) {
+        unsigned before = seats_so_far(j, x->host);
+
+        x->host->released += (int)x->is.vcpus;
+        gained += seats_so_far(j, x->host) - before;
+    }
+    return gained;
+}
+
+/* The jobs ahead only take more as a decision goes on, so a count stays a bound. That spares a long
+ * queue a look at all hosts for each job. */
+static bool lacks_cpus(struct turn_book *b, const struct turn_job *j)
+{
+    int *most = &b->most_nodes[j->shape.node_vcpus];
+    const struct turn_host *h;
+
+    if (*most < 0 || *most >= (int)j->shape.nodes) {
+        *most = 0;
+        EACH_HOST(b, h)
+            if (h->is.takes_nodes && (int)h->is.cpus > h->ahead)
+                *most += ((int)h->is.cpus - h->ahead) / (int)j->shape.node_vcpus;
+    }
+    return *most < (int)j->shape.nodes;
+}
+
+static enum turn_why why_not(const struct turn_book *b, const struct turn_job *j)
+{
+    const struct turn_host *h;
+    unsigned beside_jobs = 0, alone = 0;
+
+    EACH_HOST(b, h) {
+        if (!h->is.takes_nodes)
+            continue;
+        beside_jobs += h->closed_s > 0 ? 0 : seats_in(j, turn_cpus_for(j, h) - h->ahead, UINT_MAX);
+        alone += seats_in(j, turn_cpus_for(j, h), UINT_MAX);
+    }
+    if (beside_jobs >= j->shape.nodes)
+        return TURN_WHY_MEMORY;
+    return alone >= j->shape.nodes ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
+}
+
+/* Releases the jobs from `*last` upwards until there are more seats. False: none is left. */
+static bool gain_seats(struct turn_book *b, unsigned position, unsigned *last, unsigned *seats)
+{
+    while (*last > position + 1) {
+        const struct turn_job *other = b->order[--*last];
+        unsigned gained = other->has_turn ? release(b->order[position], other) : 0;
+
+        *seats += gained;
+        if (gained)
+            return true;
+    }
+    return false;
+}
+
+bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
+{
+    struct turn_job *j = b->order[position];
+    if (lacks_cpus(b, j)) {
+        j->why = j->shape.vcpus > b->cpus ? TURN_WHY_GUESTS : TURN_WHY_JOBS;
+        return false;
+    }
+
+    begin_quote(b, j);
+    if (count_seats(b, j, seats_by_rank) < j->shape.nodes) {
+        j->why = why_not(b, j);
+        return false;
+    }
+
+    const struct turn_quote ideal = turn_ideal(b, j);
+    unsigned seats = count_seats(b, j, seats_so_far), last = b->n_jobs, best_last = 0, tried = 0;
+    do {
+        if (seats < j->shape.nodes)
+            continue;
+
+        pack(b, j, seats_so_far);
+        struct turn_quote q = quote_of(b, position);
+        if (!tried++ || turn_cost(b, j, &q, 0) < turn_cost(b, j, out, 0)) {
+            *out = q;
+            best_last = last;
+        }
+    } while (tried < CANDIDATES && !(tried && turn_cost(b, j, out, 0) <= turn_cost(b, j, &ideal, 0)) &&
+             gain_seats(b, position, &last, &seats));
+    VI_ASSERT(tried);
+
+    if (best_last != last) {
+        begin_quote(b, j);
+        for (unsigned i = best_last; i < b->n_jobs; i++)
+            if (b->order[i]->has_turn)
+                (void)release(j, b->order[i]);
+        pack(b, j, seats_so_far);
+    }
+    return true;
+}
+
+bool turn_fit_in_place(struct turn_book *b, unsigned position, struct turn_quote *out)
+{
+    struct turn_job *j = b->order[position];
+
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
+        const struct turn_host *h = x->host;
+        int needs = (int)vi_lesser(x->is.vcpus, h->is.all_cpus); /* or it would wait for ever */
+
+        if (needs > 0 && needs > turn_cpus_for(j, h) - h->ahead) {
+            j->why = h->ahead ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
+            return false;
+        }
+        if (x->is.stopped && (int64_t)(x->is.stopped * x->is.node_kb) > h->free_kb) {
+            j->why = TURN_WHY_MEMORY;
+            return false;
+        }
+        if (needs > 0 && h->closed_s > 0 && turn_left_s(j) > h->closed_s) {
+            j->why = TURN_WHY_JOBS;
+            return false;
+        }
+    }
+
+    begin_quote(b, j);
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+        x->host->picks = x->host->own;
+    *out = quote_of(b, position);
+    return true;
+}
+
+bool turn_fit_alone(struct turn_book *b, const struct turn_job *j)
+{
+    if (count_seats(b, j, seats_alone) < j->shape.nodes)
+        return false;
+
+    pack(b, j, seats_alone);
+    return true;
+}
+
+enum turn_why turn_never_fits(const struct turn_book *b, const struct turn_job *j)
+{
+    const struct turn_host *h;
+    unsigned by_cpus = 0, by_both = 0;
+
+    EACH_HOST(b, h) {
+        if (!h->is.all_kb)
+            continue;
+        by_cpus += seats_in(j, (int)h->most_cpus, UINT_MAX);
+        by_both += seats_in(j, (int)h->most_cpus, nodes_in(j, (int64_t)h->is.all_kb));
+    }
+    if (by_cpus < j->shape.nodes)
+        return TURN_WHY_TOO_MANY_CPUS;
+    return by_both < j->shape.nodes ? TURN_WHY_TOO_MUCH_MEMORY : TURN_WHY_NONE;
+}

@@ -1,0 +1,323 @@
+/* What the files of the turns' core share. See turns.h. */
+#ifndef POLICY_TURNS_INTERNAL_H
+#define POLICY_TURNS_INTERNAL_H
+
+#include "peer/base/assert.h"
+#include "peer/base/index/id_index.h"
+#include "policy/turns/wire.h"
+
+#define TURN_HOSTS    2048 /* in the book; those that only have a summary get half of that */
+#define TURN_ANY_HARM 1000 /* more than parking all jobs does */
+
+#include <stdlib.h> /*TUNE*/
+#define TUNE(name, usual) __extension__({static double v_ = -1e9; if (v_ <= -1e9) v_ = getenv("T_" #name) ? atof(getenv("T_" #name)) : (usual); v_; }) /*TUNE*/
+static inline vi_time turn_sooner(vi_time a, vi_time b)
+{
+    return a < b ? a : b;
+}
+
+/* ---- a host's own parts ---- */
+
+struct turn_share {
+    struct vi_id env;
+    struct turn_line line;
+    struct turn_report is;
+    struct turn_order order;
+    struct turn_times times;
+
+    /* Of the present look. */
+    unsigned ran_before;
+    double demand_pct;
+    bool has_new_node, has_migrating_node;
+
+    vi_time active_until, busy_since; /* busy_since is 0 while its nodes are idle */
+    vi_time caps_again;               /* when a cap that doesn't show yet is ordered again */
+    unsigned sent_at;                 /* the `sends_at` of the last order that was carried out */
+};
+
+struct turn_asking {
+    struct vi_id env;
+    struct turn_line line;
+    struct turn_wish wish;
+    vi_time renewed;
+    struct turn_answer answer;
+    struct turn_place place;
+    uint32_t until_s;
+};
+
+/* ---- the representative's book ---- */
+
+struct turn_host {
+    bool used;
+    bool is_known; /* it has a summary, a line or a job's nodes, so it stays in the book */
+    struct vi_id id;
+    struct turn_line line;
+    struct turn_room is;
+    unsigned most_cpus; /* that it has had: a busy dom0 takes some only for a while */
+    vi_time deaf_until; /* it has left a plan unanswered, so it gets no nodes until then */
+
+    /* Within a decision. CPUs of jobs that come before the present one, and that run after it. */
+    int ahead, behind;
+    int64_t free_kb;
+    bool has_newcomer; /* one of those ahead has only now got its turn */
+    const struct turn_job *last;
+    double busy_s;   /* until the jobs so far are expected to have ended */
+    double closed_s; /* it is kept for an overdue job, and takes only jobs that end by then */
+    /* Within a quote. */
+    int released, lacking;
+    unsigned own, picks; /* nodes that the job has there, and would get */
+};
+
+/* A job's share on one host. */
+struct turn_spot {
+    struct turn_host *host;
+    struct turn_line line;
+    struct turn_report is;
+    struct turn_part part;
+};
+
+/* The sums and bounds of a job's reports, or what its wish says. */
+struct turn_shape {
+    unsigned nodes, running, hosts, vcpus;
+    unsigned node_vcpus, talk_pct;
+    uint64_t node_kb, copied_kb;
+    uint32_t copy_s;
+    bool is_active, is_movable, may_be_parked;
+};
+
+/* What this representative asks of another domain's for a job. */
+struct turn_ask {
+    struct vi_id domain;
+    struct turn_line line;
+    enum { SAID_NOTHING, SAID_QUOTE, SAID_FIRM, SAID_END } said;
+    struct turn_answer answer;
+    uint32_t until_s;
+    bool is_allowed;
+    vi_time barred_until; /* it has refused the nodes after all */
+};
+
+struct turn_away {
+    vi_time since;   /* it has wanted quotes; 0: it wants none */
+    struct turn_request request;
+    struct turn_ask *chosen;
+    vi_time chosen_at;
+    bool is_bound; /* to the chosen one, even while that has no place */
+    double most_harm;
+    struct turn_place place; /* that the chosen one has given */
+    vi_time left_at;         /* its move has begun; 0: none has */
+    vi_time led_at;          /* the move was last seen to go on */
+    uint64_t leaving_kb;
+    unsigned last_running; /* nodes, when it was last seen to go on */
+    unsigned n;
+    struct turn_ask ask[ENVMOVE_DOMAINS];
+};
+
+struct turn_job {
+    struct vi_id env;
+    unsigned slot; /* in the book's index */
+    vi_time known_since;
+    struct turn_terms terms;
+    struct envmove_env is;
+    double used_s, waited_s;
+
+    unsigned n_spots;
+    struct turn_spot *spot;
+    struct turn_shape shape;
+    bool has_lost_host; /* a silent host runs its nodes, so all do */
+    unsigned hosts_known;
+    vi_time whole_at; /* when it last had them all */
+
+    /* Somebody wants a place for it. */
+    struct turn_line wish_line;
+    struct turn_wish wish;
+    struct vi_id asker; /* that one's domain; zero: this one */
+    struct turn_answer answer;
+    vi_time wished_at; /* since when; after the wish, when it has ended */
+    enum turn_why never; /* why it can't fit this domain, as of `judged_at` */
+    vi_time judged_at;
+
+    /* The latest decision. */
+    double rank;
+    bool has_turn, is_parked;
+    enum turn_why why;
+    struct vi_id parked_for;
+    double until_s;
+
+    /* CPUs are kept for nodes that are to be made, started or migrated. */
+    bool is_planned, is_confirmed, has_failed;
+    vi_time planned_at, progress_at;
+    unsigned to_arrive;  /* nodes, at `progress_at` */
+    vi_time stays_until; /* it doesn't look for another place before */
+    vi_time looks_at;    /* the same while it runs */
+    unsigned failures;   /* of its moves, in a row */
+
+    struct turn_away *away; /* NULL until it has asked another domain */
+    vi_time listed_at;      /* the domains in which it may be */
+    struct turn_row abroad; /* at its home: how its lender has last described it */
+    vi_time abroad_at;
+    struct {
+        enum turn_state state;
+        unsigned nodes;
+        vi_time at;
+    } told; /* at its lender: the same */
+};
+
+struct turn_book {
+    vi_time refreshed, decided;
+    vi_time decide_at, send_at;
+    bool has_news; /* that no decision has seen, so no line is answered until then */
+
+    unsigned n_jobs;
+    struct turn_job *order[TURN_JOBS], *by_slot[TURN_JOBS];
+    struct id_index jobs;
+
+    unsigned n_hosts; /* places that were ever used */
+    struct turn_host host[TURN_HOSTS];
+    struct id_index hosts;
+    uint32_t top_speed;
+    unsigned widest; /* the most CPUs of a host */
+    unsigned cpus;   /* of all hosts, for jobs */
+
+    /* Within a decision: for each size of a node, a bound on how many still fit; -1: not known. */
+    int most_nodes[TURN_VCPUS + 1];
+
+    unsigned n_links;
+    struct turn_link {
+        struct vi_id domain;
+        double kb_s;
+    } link[ENVMOVE_DOMAINS];
+};
+
+struct turn_queue {
+    struct turns_effect *at;
+    unsigned first, n, room;
+};
+
+struct turns {
+    struct turns_config cfg;
+    struct turn_queue effects, to_self;
+    struct vi_id rep; /* zero: none is known */
+    vi_time represents_since;
+
+    bool has_looked;
+    vi_time look_at;
+    vi_time tells_room_until;
+    struct turn_room room;
+    struct turn_line room_line;
+    unsigned n_shares, n_askings;
+    struct turn_share *share;
+    struct turn_asking *asking;
+    vi_time ask_at;
+
+    struct turn_book *book; /* NULL unless it represents a domain that has jobs */
+};
+
+/* turns.c */
+/* How long an order or a report holds without being repeated. */
+vi_time turn_lease(const struct turns *s);
+struct turns_effect *turn_push(struct turns *s, enum turns_effect_kind kind); /* NULL: no memory */
+void turn_send(struct turns *s, const struct vi_id *to, const struct turn_msg *m);
+/* Returns the array with one more element, which is zeros. NULL: no memory, and nothing changed. */
+void *turn_grown(void *array, unsigned n, size_t size);
+
+/* share.c */
+struct turn_room turn_room_of(const struct policy_load *l, double claimed_pct, double yielding_pct);
+void turn_shares_look(struct turns *s, vi_time now);
+void turn_shares_ordered(struct turns *s, vi_time now, const struct turn_msg *m);
+void turn_shares_stayed(struct turns *s, const struct vi_id *env);
+
+/* wish.c */
+void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
+                    const struct turn_request *r);
+void turn_wish_answered(struct turns *s, vi_time now, const struct turn_msg *m);
+void turn_wishes_say(struct turns *s, vi_time now);
+
+/* book.c */
+void turn_book_close(struct turns *s);
+struct turn_job *turn_job_find(const struct turn_book *b, const struct vi_id *env);
+/* Adds it if the job has none there. NULL: there is no memory. */
+struct turn_spot *turn_spot_of(struct turn_job *j, struct turn_host *h, vi_time now);
+/* `domain` is the sender's, or NULL for a member. */
+void turn_book_message(struct turns *s, vi_time now, const struct vi_id *from,
+                       const struct vi_id *domain, const struct turn_msg *m);
+void turn_book_tick(struct turns *s, vi_time now);
+/* Updates all jobs and decides, but sends nothing. */
+void turn_book_decide(struct turns *s, vi_time now);
+/* Sees to it that there is a decision at that time, unless it has passed. */
+void turn_decide_by(struct turn_book *b, vi_time when);
+
+/* job.c */
+/* Brings a job's shape, times and plan up to date with its reports. */
+void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double passed_s);
+/* Does somebody wait for a place for it, or for a quote? */
+bool turn_job_is_wished(const struct turn_job *j);
+/* May a host still report its stopped nodes? */
+bool turn_job_awaits_reports(struct turn_book *b, vi_time now, const struct turn_job *j);
+/* Keeps the hosts' `picks` for it. False: there is no memory. */
+bool turn_plan_begin(struct turn_book *b, vi_time now, struct turn_job *j);
+void turn_plan_end(struct turn_job *j);
+/* Is it confirmed, and are the nodes that exist in their places? */
+bool turn_plan_is_ready(const struct turn_job *j);
+/* After a move, whether it has worked or not. */
+void turn_job_rest(const struct turns *s, vi_time now, struct turn_job *j, bool has_failed);
+/* Tells its hosts and whoever has asked for it what is decided. Returns when more is due. */
+vi_time turn_job_say(struct turns *s, vi_time now, struct turn_job *j);
+
+/* rank.c */
+double turn_left_s(const struct turn_job *j);
+/* The lower one goes first. */
+double turn_rank(const struct turn_job *j);
+bool turn_is_overdue(const struct turn_job *j);
+/* How long it probably takes until jobs end whose `run-time` leaves so much. */
+double turn_expected_s(double left_s);
+/* What each second of its delay costs. */
+double turn_urgency(const struct turn_job *j);
+/* What it costs everybody if the job runs at that place after a delay. */
+double turn_cost(const struct turn_book *b, const struct turn_job *j, const struct turn_quote *q,
+                 double delay_s);
+
+/* fit.c */
+/* The best place for the job at `position` of the order, in the hosts' `picks`. False: there is
+ * none, and the job's `why` has the cause. */
+bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out);
+/* The same for its present place. */
+bool turn_fit_in_place(struct turn_book *b, unsigned position, struct turn_quote *out);
+/* Picks a place as if there were no other job. */
+bool turn_fit_alone(struct turn_book *b, const struct turn_job *j);
+/* TURN_WHY_NONE if it would fit the domain without any guest. */
+enum turn_why turn_never_fits(const struct turn_book *b, const struct turn_job *j);
+/* The best quote that the domain could ever give it. */
+struct turn_quote turn_ideal(const struct turn_book *b, const struct turn_job *j);
+/* The CPUs of a host that this job could have without other jobs. */
+int turn_cpus_for(const struct turn_job *j, const struct turn_host *h);
+
+/* decide.c */
+void turn_decide(struct turns *s, vi_time now);
+
+/* away.c */
+/* The job wants quotes of other domains. False: it should wait a moment for their answers. */
+bool turn_away_ask(struct turns *s, vi_time now, struct turn_job *j);
+/* Asks the cheapest one firmly, if that costs less than `cost`. Returns whether it does. */
+bool turn_away_choose(struct turns *s, vi_time now, struct turn_job *j, double cost);
+/* The least that going to any other domain delays it. */
+double turn_away_least_s(const struct turns *s, const struct turn_job *j);
+/* Its stopped nodes are in that domain, so it waits there. */
+void turn_away_bind(vi_time now, struct turn_job *j, const struct vi_id *domain);
+/* It wants nothing of other domains any more. `is_refused`: the chosen one has let it down. */
+void turn_away_end(const struct turns *s, vi_time now, struct turn_job *j, bool is_refused);
+/* Goes on with the chosen domain. False: there is none, or no longer. */
+bool turn_away_follow(struct turns *s, vi_time now, struct turn_job *j);
+bool turn_away_never_fits(const struct turn_job *j);
+bool turn_away_is_chosen(const struct turn_job *j);
+bool turn_away_is_leaving(const struct turn_job *j);
+bool turn_away_is_over(const struct turn_job *j);
+enum turn_news turn_away_answered(struct turn_job *j, vi_time now, const struct vi_id *from,
+                                  const struct vi_id *domain, const struct turn_msg *m);
+vi_time turn_away_say(struct turns *s, vi_time now, struct turn_job *j);
+
+/* view.c */
+struct turn_times turn_times_of(const struct turn_job *j);
+/* False: it has no turn here, and doesn't wait for one. */
+bool turn_row_of(const struct turn_job *j, struct turn_row *out);
+
+#endif

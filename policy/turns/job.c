@@ -1,0 +1,374 @@
+/* One job in the book: what its reports add up to, how its plan goes on, and what its hosts and its
+ * asker are told.
+ *
+ * A plan keeps CPUs for nodes that are still to be made, started or migrated. It counts once all
+ * its hosts have repeated it, and ends when the nodes are there, or with the wish for it. */
+#include "policy/turns/internal.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/amount.h"
+
+#define ANSWER_WITHIN (4 * VI_SEC) /* or a host is left out */
+#define DEAF_FOR      VI_MIN
+/* The report of the last node may come later than the end of the wish. */
+#define PLAN_LINGERS (2 * VI_SEC)
+#define STALLED      (2 * VI_MIN) /* without an arrival, beside ten times a node's copy */
+#define LOST_FOR     (10 * VI_MIN) /* then the job is taken to do without that host */
+#define REST_PERIODS ((int)TUNE(REST_PERIODS, 6)) /* between two moves, doubled by each failure */
+#define REST_MOST    VI_HOUR
+
+static unsigned nodes_at(const struct turn_spot *x)
+{
+    return x->is.running + x->is.stopped;
+}
+
+bool turn_job_is_wished(const struct turn_job *j)
+{
+    return j->wish.request.kind != TURN_WISH_NONE;
+}
+
+static bool counts_stopped(const struct turn_job *j)
+{
+    return j->wish.request.kind == TURN_WISH_START && vi_id_is_zero(&j->wish.request.domain);
+}
+
+bool turn_job_awaits_reports(struct turn_book *b, vi_time now, const struct turn_job *j)
+{
+    turn_decide_by(b, j->wished_at + ANSWER_WITHIN);
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+        if (now < j->wished_at + ANSWER_WITHIN && !nodes_at(x))
+            return true;
+    return false;
+}
+
+void turn_job_rest(const struct turns *s, vi_time now, struct turn_job *j, bool has_failed)
+{
+    j->failures = has_failed ? j->failures + 1 : 0;
+    j->stays_until = now + vi_backoff(j->failures, REST_PERIODS * s->cfg.period, REST_MOST);
+}
+
+/* ---- the shape ---- */
+
+static void remove_spot(struct turn_job *j, struct turn_spot *x)
+{
+    j->n_spots--;
+    memmove(x, x + 1, (size_t)(j->spot + j->n_spots - x) * sizeof *x);
+}
+
+static void forget_silent_hosts(const struct turns *s, vi_time now, struct turn_job *j)
+{
+    for (unsigned i = j->n_spots; i-- > 0;) {
+        struct turn_spot *x = &j->spot[i];
+        if (turn_line_is_up(s, now, &x->line))
+            continue;
+
+        j->has_lost_host |= x->is.running > 0;
+        j->has_failed |= x->part.is_planned;
+        remove_spot(j, x);
+    }
+}
+
+static void add_report(struct turn_shape *sum, const struct turn_spot *x)
+{
+    const struct turn_report *r = &x->is;
+
+    sum->nodes += nodes_at(x);
+    sum->running += r->running;
+    sum->hosts += r->running > 0;
+    sum->vcpus += r->vcpus;
+    sum->node_vcpus = (unsigned)vi_greater(sum->node_vcpus, r->node_vcpus);
+    sum->node_kb = vi_greater(sum->node_kb, r->node_kb);
+    sum->copied_kb = vi_greater(sum->copied_kb, r->copied_kb);
+    sum->copy_s = (uint32_t)vi_greater(sum->copy_s, r->copy_s);
+    sum->talk_pct = (unsigned)vi_greater(sum->talk_pct, r->talk_pct);
+    sum->is_active |= r->is_active && r->running;
+    sum->is_movable &= r->is_movable && x->host->is.parks;
+    sum->may_be_parked &= !r->running || x->host->is.parks;
+}
+
+static void sum_up(struct turn_job *j)
+{
+    const struct turn_request *r = &j->wish.request;
+    struct turn_shape *sum = &j->shape;
+
+    *sum = (struct turn_shape){.node_vcpus = 1,
+                               .node_kb = 1,
+                               .is_movable = j->terms.run_time_s && !j->terms.has_rules,
+                               .may_be_parked = j->terms.run_time_s};
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+        if (nodes_at(x))
+            add_report(sum, x);
+    sum->is_movable &= sum->nodes <= TURN_NODES;
+
+    bool is_coming = r->kind == TURN_WISH_MAKE || r->kind == TURN_WISH_MOVE;
+    if (is_coming && (j->is_planned || !sum->running)) {
+        sum->nodes = r->nodes;
+        sum->node_vcpus = r->vcpus;
+        sum->node_kb = r->kb;
+        sum->vcpus = r->nodes * r->vcpus;
+    }
+}
+
+static void count_hosts(vi_time now, struct turn_job *j)
+{
+    j->has_lost_host &= j->shape.hosts < j->hosts_known && now - j->whole_at < LOST_FOR;
+    if (j->has_lost_host) {
+        j->shape.is_movable = false;
+        return;
+    }
+    j->hosts_known = j->shape.hosts;
+    j->whole_at = now;
+}
+
+/* ---- plans ---- */
+
+void turn_plan_end(struct turn_job *j)
+{
+    for (struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+        x->part = (struct turn_part){0};
+    if (j->is_planned)
+        j->has_turn = j->shape.is_active && !j->is_parked;
+    j->is_planned = j->is_confirmed = j->has_failed = false;
+}
+
+bool turn_plan_begin(struct turn_book *b, vi_time now, struct turn_job *j)
+{
+    for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++)
+        if (h->picks && !turn_spot_of(j, h, now))
+            return false;
+
+    for (struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+        if (x->host->picks || nodes_at(x))
+            x->part = (struct turn_part){true, nodes_at(x), x->host->picks};
+    j->is_planned = true;
+    j->is_confirmed = j->has_failed = false;
+    j->planned_at = j->progress_at = now;
+    turn_decide_by(b, now + ANSWER_WITHIN);
+    return true;
+}
+
+static bool is_repeated(const struct turn_spot *x)
+{
+    return x->is.part.is_planned == x->part.is_planned && x->is.part.gets == x->part.gets;
+}
+
+static void await_confirmation(struct turn_book *b, vi_time now, struct turn_job *j)
+{
+    bool is_late = now >= j->planned_at + ANSWER_WITHIN;
+
+    j->is_confirmed = true;
+    for (struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
+        if (!x->part.is_planned || is_repeated(x))
+            continue;
+
+        j->is_confirmed = false;
+        if (is_late) {
+            x->host->deaf_until = now + DEAF_FOR;
+            x->host->is.takes_nodes = false;
+        }
+    }
+    if (!j->is_confirmed && is_late)
+        turn_plan_end(j);
+    else if (!j->is_confirmed)
+        turn_decide_by(b, j->planned_at + ANSWER_WITHIN);
+}
+
+struct progress {
+    unsigned planned; /* nodes */
+    unsigned to_send, to_arrive;
+    bool is_rearranged; /* some were to leave their hosts */
+};
+
+static struct progress progress_of(const struct turn_job *j)
+{
+    struct progress p = {0};
+
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
+        p.planned += x->part.gets;
+        p.to_send += (unsigned)vi_excess(nodes_at(x), x->part.gets);
+        p.to_arrive += (unsigned)vi_excess(x->part.gets, nodes_at(x));
+        p.is_rearranged |= x->part.had > x->part.gets;
+    }
+    return p;
+}
+
+bool turn_plan_is_ready(const struct turn_job *j)
+{
+    struct progress p = progress_of(j);
+
+    return j->is_confirmed && !(p.is_rearranged && p.to_send + p.to_arrive);
+}
+
+static void follow_plan(struct turns *s, vi_time now, struct turn_job *j)
+{
+    struct progress p = progress_of(j);
+    bool is_migrating = p.is_rearranged && p.to_send + p.to_arrive;
+
+    if (p.to_arrive != j->to_arrive)
+        j->progress_at = now;
+    j->to_arrive = p.to_arrive;
+
+    bool has_stalled =
+        is_migrating && now - j->progress_at > STALLED + 10 * VI_SEC * j->shape.copy_s;
+    bool is_complete = !is_migrating && j->shape.running >= p.planned;
+    bool is_wanted = turn_job_is_wished(j) || (is_migrating && j->shape.is_active);
+    vi_time lingers_until = j->wished_at + PLAN_LINGERS;
+
+    if (j->has_failed || has_stalled || is_complete) {
+        if (p.is_rearranged || j->wish.request.kind == TURN_WISH_MOVE)
+            turn_job_rest(s, now, j, !is_complete);
+        turn_plan_end(j);
+    } else if (!is_wanted && now >= lingers_until) {
+        turn_plan_end(j);
+    } else if (!is_wanted) {
+        turn_decide_by(s->book, lingers_until);
+    } else if (!j->is_confirmed) {
+        await_confirmation(s->book, now, j);
+    }
+}
+
+/* ---- time ---- */
+
+static void count_time(struct turn_job *j, double passed_s)
+{
+    bool is_arriving = j->is_planned && j->wish.request.kind == TURN_WISH_MOVE;
+
+    if (j->shape.is_active && !j->is_parked && !is_arriving)
+        j->used_s += passed_s;
+    else if (j->shape.is_active || (turn_job_is_wished(j) && !j->is_planned))
+        j->waited_s += passed_s;
+}
+
+void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double passed_s)
+{
+    count_time(j, fmin(passed_s, (double)(now - j->known_since) / VI_SEC));
+    if (turn_job_is_wished(j) && !turn_line_is_up(s, now, &j->wish_line)) {
+        j->wish = (struct turn_wish){0};
+        j->wished_at = now;
+        turn_away_end(s, now, j, false);
+    }
+    forget_silent_hosts(s, now, j);
+    sum_up(j);
+    count_hosts(now, j);
+
+    if (!turns_knows_all(s, now)) {
+        j->has_turn = j->shape.is_active && !j->is_parked;
+        return;
+    }
+    if (j->is_planned)
+        follow_plan(s, now, j);
+    if (!j->shape.is_active && !j->is_planned) {
+        j->has_turn = j->is_parked = false;
+        if (!turn_job_is_wished(j)) /* its next turn begins afresh */
+            j->used_s = j->waited_s = 0;
+    }
+}
+
+/* ---- what it says ---- */
+
+/* The nodes that leave their hosts are paired with the free seats, both in the spots' order. */
+static const struct turn_spot *destination_of(const struct turn_job *j, const struct turn_spot *from)
+{
+    uint64_t number = vi_excess(from->part.had, nodes_at(from));
+
+    if (!j->is_confirmed || !from->part.is_planned || nodes_at(from) <= from->part.gets ||
+        nodes_at(from) > from->part.had)
+        return NULL;
+
+    for (const struct turn_spot *x = j->spot; x < from; x++)
+        number += vi_excess(x->part.had, x->part.gets);
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
+        uint64_t seats = vi_excess(x->part.gets, x->part.had);
+        if (number < seats)
+            return x;
+        number -= seats;
+    }
+    return NULL;
+}
+
+static struct turn_order order_for(const struct turn_job *j, const struct turn_spot *x)
+{
+    const struct turn_spot *to = destination_of(j, x);
+    struct turn_order order = {.counts_stopped = counts_stopped(j)};
+    if (!x->is.running && !x->part.is_planned)
+        return order;
+
+    order.has_turn = j->shape.is_active || j->is_planned;
+    order.parks = j->is_parked;
+    order.part = x->part;
+    order.hosts = j->hosts_known;
+    if (j->is_parked)
+        order.parked_for = j->parked_for;
+    if (to) {
+        order.sends_to = to->host->id;
+        order.sends_at = nodes_at(x);
+    }
+    return order;
+}
+
+static vi_time give_orders(struct turns *s, vi_time now, struct turn_job *j)
+{
+    vi_time due = VI_NEVER;
+
+    for (unsigned i = j->n_spots; i-- > 0;) {
+        struct turn_spot *x = &j->spot[i];
+        struct turn_msg m = {TURN_MSG_ORDER, j->env, .times = turn_times_of(j),
+                             .order = order_for(j, x)};
+        bool is_empty = !nodes_at(x) && !x->part.is_planned && !m.order.counts_stopped;
+
+        due = turn_sooner(due, turn_line_say(s, now, &x->line, TURN_SERVER, &x->host->id, &m));
+        if (is_empty && turn_line_is_acked(&x->line))
+            remove_spot(j, x);
+    }
+    return due;
+}
+
+static vi_time answer_wish(struct turns *s, vi_time now, struct turn_job *j)
+{
+    struct turn_msg m = {TURN_MSG_ANSWER, j->env, .times = turn_times_of(j), .answer = j->answer};
+    const struct vi_id asker = j->wish_line.peer;
+    if (!turn_job_is_wished(j) && !j->wish_line.owes_answer)
+        return VI_NEVER;
+
+    m.answer.attempt = j->wish.request.attempt;
+    if (j->answer.is == ANSWER_PLACED && j->away && j->away->chosen)
+        m.place = j->away->place;
+    else if (j->answer.is == ANSWER_PLACED)
+        for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+            for (unsigned k = 0; k < x->part.gets; k++)
+                turn_place_add(&m.place, &x->host->id);
+
+    vi_time due = turn_line_say(s, now, &j->wish_line, TURN_SERVER, &asker, &m);
+    return turn_job_is_wished(j) ? due : VI_NEVER;
+}
+
+/* A visitor's home shows it in its own queue. */
+static void tell_home(struct turns *s, vi_time now, struct turn_job *j)
+{
+    const struct envmove_hooks *h = &s->cfg.hooks.domains;
+    struct turn_msg m = {TURN_MSG_ROW, j->env, .times = turn_times_of(j)};
+    struct vi_id home_rep;
+
+    if (j->shape.is_active)
+        (void)turn_row_of(j, &m.row);
+    bool has_changed = m.row.state != j->told.state || m.row.nodes != j->told.nodes;
+    bool is_due = has_changed || (m.row.nodes && now >= j->told.at + s->cfg.period);
+    if (j->is.at_home || !is_due || !h->representative(h->arg, &j->is.home, &home_rep))
+        return;
+
+    turn_send(s, &home_rep, &m);
+    j->told.state = m.row.state;
+    j->told.nodes = m.row.nodes;
+    j->told.at = now;
+}
+
+vi_time turn_job_say(struct turns *s, vi_time now, struct turn_job *j)
+{
+    vi_time due = turn_sooner(give_orders(s, now, j), answer_wish(s, now, j));
+
+    tell_home(s, now, j);
+    return turn_sooner(due, turn_away_say(s, now, j));
+}

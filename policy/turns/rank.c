@@ -1,0 +1,84 @@
+/* Which job comes first, and what a place costs. README.md says why. */
+#include "policy/turns/internal.h"
+
+#include <math.h>
+
+#include "policy/host/job/served.h"
+
+#define USUAL_PRIORITY 50
+#define USUAL_SHARES   100
+#define PRIORITY_STEP  10.0 /* so many points halve a rank */
+
+#define LEAST_LEFT_S TUNE(LEAST_LEFT_S, 30.0)
+/* A job that has its turn is only parked for one that is so many times ahead of it. */
+#define STICKY TUNE(STICKY, 1.5)
+/* A rank is halved whenever the job has waited for this part of its `run-time`, or of a day. */
+#define HALVED_AFTER TUNE(HALVED_AFTER, 0.5)
+#define PATIENCE_S   (24 * 3600.0)
+#define HALVINGS_MAX 100
+
+/* Users ask for more than they need, so only this part of the time that is left pays for a move. */
+#define EXPECTED_PART TUNE(EXPECTED_PART, 0.4)
+/* A parked job may find another place, so only this part of its wait counts. */
+#define HARM_PART TUNE(HARM_PART, 0.5)
+/* A second of delay counts as a part of the job's own `run-time`, and of this. */
+#define ABSOLUTE_S TUNE(ABSOLUTE_S, 3600.0)
+/* What a job that hasn't run yet is taken to lose on several hosts, and any job for each host. */
+#define UNKNOWN_TALK TUNE(UNKNOWN_TALK, 0.05)
+#define HOST_LOSS    0.002
+
+double turn_left_s(const struct turn_job *j)
+{
+    double run_time_s = j->terms.run_time_s;
+
+    return fmax(LEAST_LEFT_S, j->used_s < run_time_s ? run_time_s - j->used_s : j->used_s);
+}
+
+/* An estimate that has been overrun says nothing any more. */
+static double length_s(const struct turn_job *j)
+{
+    return fmax(LEAST_LEFT_S, fmax(j->terms.run_time_s, j->used_s));
+}
+
+/* Another domain may lower the weight of its jobs here, but not raise it. */
+static double weight_of(const struct turn_job *j)
+{
+    double weight = fmax(1, j->terms.shares) / USUAL_SHARES *
+                    exp2(((double)j->terms.priority - USUAL_PRIORITY) / PRIORITY_STEP);
+
+    return j->is.at_home ? weight : fmin(weight, 1);
+}
+
+double turn_rank(const struct turn_job *j)
+{
+    double halvings = j->waited_s / (HALVED_AFTER * fmin(length_s(j), PATIENCE_S));
+    double rank = j->shape.vcpus * turn_left_s(j) / weight_of(j);
+
+    rank *= pow(length_s(j) / 3600, TUNE(LENGTH_POWER, 0));
+    return rank * exp2(-fmin(halvings, HALVINGS_MAX)) / (j->has_turn ? STICKY : 1);
+}
+
+double turn_urgency(const struct turn_job *j)
+{
+    return 1 / length_s(j) + 1 / ABSOLUTE_S;
+}
+
+double turn_cost(const struct turn_book *b, const struct turn_job *j, const struct turn_quote *q,
+                 double delay_s)
+{
+    double talk = j->shape.running && j->has_turn ? j->shape.talk_pct / 100.0 : UNKNOWN_TALK;
+    double run_s = EXPECTED_PART * turn_left_s(j) / served_speed(q->speed, b->top_speed) *
+                   (1 + (q->hosts > 1 ? talk : 0) + HOST_LOSS * q->hosts);
+
+    return (delay_s + run_s) * turn_urgency(j) + HARM_PART * run_s * q->harm;
+}
+
+double turn_expected_s(double left_s)
+{
+    return EXPECTED_PART * left_s;
+}
+
+bool turn_is_overdue(const struct turn_job *j)
+{
+    return j->waited_s > fmin(length_s(j), PATIENCE_S);
+}

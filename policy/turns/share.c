@@ -1,0 +1,358 @@
+/* A host's part: it reports its room and its shares of jobs to the representative, and carries out
+ * the orders. An order that isn't repeated lapses, and the nodes run again. */
+#include "policy/turns/internal.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "peer/base/amount.h"
+#include "policy/host/job/served.h"
+
+#define SHARES_MAX 1024
+
+/* In periods. */
+#define BUSY_AFTER   2  /* so that a cron job begins no turn */
+#define IDLE_AFTER   12 /* then the turn ends */
+#define STARTING_FOR 60 /* the nodes boot, and their owner logs in, before the job begins */
+#define UNKNOWN_FOR  3  /* until a new daemon has measured its guests */
+#define LINGERS_FOR  12 /* until summaries no longer show the last job's load */
+
+#define BUSY_LEAST_PCT 25.0 /* of one CPU */
+#define BUSY_PCT       10.0 /* of each vCPU */
+#define TRIFLE_PCT     25.0 /* other guests that want no more than this take no CPU from jobs */
+#define CAPS_AGAIN     VI_SEC
+/* What the virtual Ethernet carries for one guest, by `make bench-overlay`. */
+#define OVERLAY_BYTES_S (3.5e9 / 8)
+
+/* ---- the host's room ---- */
+
+static unsigned cpus_beside(const struct policy_load *l, double claimed_pct)
+{
+    double free_pct = served_limit_pct(l->capacity_pct) + TRIFLE_PCT - claimed_pct;
+
+    return (unsigned)fmax(0, fmin(floor(free_pct / 100), ceil(l->capacity_pct / 100)));
+}
+
+struct turn_room turn_room_of(const struct policy_load *l, double claimed_pct, double yielding_pct)
+{
+    unsigned cpus = cpus_beside(l, claimed_pct - yielding_pct);
+
+    return (struct turn_room){.cpus = cpus,
+                              .lent = cpus - cpus_beside(l, claimed_pct),
+                              .all_cpus = cpus_beside(l, 0),
+                              .kb = l->free_kb,
+                              .all_kb = l->total_kb,
+                              .speed = l->speed,
+                              .parks = !l->observes && !l->paused,
+                              .takes_nodes = l->total_kb && !l->draining};
+}
+
+/* ---- counting ---- */
+
+static struct turn_share *share_of(const struct turns *s, const struct vi_id *env)
+{
+    for (struct turn_share *x = s->share; x < s->share + s->n_shares; x++)
+        if (vi_id_equal(&x->env, env))
+            return x;
+    return NULL;
+}
+
+static struct turn_share *add_share(struct turns *s, const struct vi_id *env)
+{
+    struct turn_share *all =
+        s->n_shares < SHARES_MAX ? turn_grown(s->share, s->n_shares, sizeof *all) : NULL;
+    if (!all)
+        return NULL;
+
+    s->share = all;
+    all[s->n_shares] = (struct turn_share){.env = *env, .is.is_movable = true};
+    return &all[s->n_shares++];
+}
+
+static bool is_node(const struct turn_guest *g)
+{
+    return g->is_of_job && !g->is_head;
+}
+
+static void begin_count(struct turn_share *x)
+{
+    x->ran_before = x->is.running;
+    x->is = (struct turn_report){.is_movable = true,
+                                 .is_parked = x->order.parks,
+                                 .failures = x->is.failures,
+                                 .part = x->order.part,
+                                 .hosts = x->order.hosts};
+    x->demand_pct = 0;
+    x->has_new_node = x->has_migrating_node = false;
+}
+
+static void count_node(const struct turns *s, struct turn_share *x, const struct turn_guest *g,
+                       double demand_pct)
+{
+    struct policy_pace pace = policy_pace(s->cfg.policy, &g->uuid, NULL);
+    uint64_t memory_kb = g->is_stopped ? 0 : g->kb;
+    double copy_s = policy_pace_seconds(&pace, memory_kb, g->disk_kb);
+    double talk_pct = 100 * policy_traffic(s->cfg.policy, &g->uuid).all / OVERLAY_BYTES_S;
+    struct turn_report *r = &x->is;
+
+    r->running += !g->is_stopped;
+    r->stopped += g->is_stopped;
+    r->vcpus += g->vcpus;
+    r->kb += memory_kb;
+    r->node_vcpus = (unsigned)vi_greater(r->node_vcpus, g->vcpus);
+    r->node_kb = vi_greater(r->node_kb, g->kb);
+    r->copied_kb = vi_greater(r->copied_kb, memory_kb + g->disk_kb);
+    r->copy_s = (uint32_t)fmax(r->copy_s, fmin(ceil(copy_s), UINT32_MAX));
+    r->talk_pct = (unsigned)fmax(r->talk_pct, fmin(round(talk_pct), 100));
+    r->is_movable &= g->is_movable && !g->is_migrating && !pace.too_busy;
+
+    x->demand_pct += demand_pct;
+    x->has_new_node |= g->is_new;
+    x->has_migrating_node |= g->is_migrating;
+}
+
+/* Fills in the shares and the room. Returns whether any guest is of a job. */
+static bool count_guests(struct turns *s, vi_time now, const struct turn_guest *guests, unsigned n)
+{
+    const struct policy_load *load = policy_own_load(s->cfg.policy);
+    double claimed_pct = policy_unmanaged_pct(s->cfg.policy), yielding_pct = 0;
+    uint64_t nodes_kb = 0;
+    bool has_jobs = false;
+
+    for (const struct turn_guest *g = guests; g < guests + n; g++) {
+        struct policy_claim claim = policy_claim(s->cfg.policy, now, &g->uuid);
+        struct turn_share *x = is_node(g) ? share_of(s, &g->env) : NULL;
+
+        has_jobs |= g->is_of_job;
+        if (!is_node(g)) {
+            /* A head is as large as a node, but computes little. */
+            claimed_pct += claim.demand_pct + (g->is_of_job ? 0 : claim.dormant_pct);
+            yielding_pct += claim.yielding_pct;
+        } else if (g->is_stopped ? x && x->order.counts_stopped
+                                 : x || (x = add_share(s, &g->env))) {
+            count_node(s, x, g, claim.demand_pct);
+            nodes_kb += claim.is_known && !g->is_stopped ? g->kb : 0;
+        }
+    }
+
+    s->room = turn_room_of(load, claimed_pct, yielding_pct);
+    s->room.kb += nodes_kb;
+    return has_jobs;
+}
+
+/* ---- when a turn begins and ends ---- */
+
+static void stay_active_for(const struct turns *s, vi_time now, struct turn_share *x, int periods)
+{
+    if (x->active_until < now + periods * s->cfg.period)
+        x->active_until = now + periods * s->cfg.period;
+}
+
+static void judge_activity(const struct turns *s, vi_time now, struct turn_share *x)
+{
+    bool is_busy = x->demand_pct >= fmax(BUSY_LEAST_PCT, BUSY_PCT * x->is.vcpus);
+    bool has_grown = x->is.running > x->ran_before, is_active = now < x->active_until;
+
+    x->busy_since = !is_busy ? 0 : x->busy_since ? x->busy_since : now;
+    vi_time busy_for = is_busy ? now - x->busy_since : 0;
+
+    if (!x->is.running || busy_for >= IDLE_AFTER * s->cfg.period)
+        x->active_until = 0; /* its start is over */
+    if (!x->is.running)
+        return;
+
+    /* A parked node can't show whether it wants to compute. */
+    bool is_expected = has_grown && (is_busy || x->order.part.is_planned);
+    if (x->order.parks || is_expected || (is_busy && is_active) ||
+        busy_for >= BUSY_AFTER * s->cfg.period)
+        stay_active_for(s, now, x, IDLE_AFTER);
+    if (has_grown && x->has_new_node)
+        stay_active_for(s, now, x, STARTING_FOR);
+    if (!s->has_looked)
+        stay_active_for(s, now, x, UNKNOWN_FOR);
+    x->is.is_active = now < x->active_until;
+}
+
+/* ---- carrying orders out ---- */
+
+static void take_order(struct turns *s, struct turn_share *x, const struct turn_order *order)
+{
+    struct turns_effect *fx =
+        order->parks != x->order.parks && x->is.running ? turn_push(s, TURNS_FX_NOTE) : NULL;
+
+    if (fx) {
+        fx->env = x->env;
+        fx->peer = order->parked_for;
+        fx->on = order->parks;
+    }
+    if (order->parks != x->order.parks)
+        x->caps_again = 0;
+    if (vi_id_is_zero(&order->sends_to))
+        x->sent_at = 0;
+    x->order = *order;
+}
+
+static void check_lease(struct turns *s, vi_time now, struct turn_share *x)
+{
+    struct turn_order order = x->order;
+
+    if (!turn_line_is_up(s, now, &x->line))
+        order = (struct turn_order){.hosts = order.hosts};
+    order.parks &= s->room.parks;
+    take_order(s, x, &order);
+}
+
+static void order_cap(struct turns *s, const struct turn_guest *g, bool on)
+{
+    struct turns_effect *fx = turn_push(s, TURNS_FX_PARK);
+
+    if (fx) {
+        fx->guest = g->uuid;
+        fx->on = on;
+    }
+}
+
+static void set_caps(struct turns *s, vi_time now, const struct turn_guest *guests, unsigned n)
+{
+    for (const struct turn_guest *g = guests; g < guests + n; g++) {
+        struct turn_share *x = is_node(g) ? share_of(s, &g->env) : NULL;
+        bool is_to_park = x && x->order.parks && !g->needs_cpu;
+        if (g->is_stopped || g->is_parked == is_to_park)
+            continue;
+
+        s->look_at = turn_sooner(s->look_at, now + CAPS_AGAIN);
+        if (x && now < x->caps_again && x->caps_again != now + CAPS_AGAIN)
+            continue; /* an earlier look has ordered it */
+        order_cap(s, g, is_to_park);
+        if (x)
+            x->caps_again = now + CAPS_AGAIN;
+    }
+}
+
+/* The last one goes, so that neighbouring ranks stay together. */
+static void send_node(struct turns *s, struct turn_share *x, const struct turn_guest *guests,
+                      unsigned n)
+{
+    const struct turn_order *o = &x->order;
+    const struct turn_guest *last = NULL;
+    if (vi_id_is_zero(&o->sends_to) || !s->room.parks || x->has_migrating_node ||
+        o->sends_at != x->is.running + x->is.stopped || o->sends_at == x->sent_at)
+        return;
+
+    for (const struct turn_guest *g = guests; g < guests + n; g++)
+        if (is_node(g) && vi_id_equal(&g->env, &x->env) && g->is_movable &&
+            (!g->is_stopped || o->counts_stopped))
+            last = g;
+
+    struct turns_effect *fx = last ? turn_push(s, TURNS_FX_MIGRATE) : NULL;
+    if (!fx)
+        return;
+
+    fx->env = x->env;
+    fx->guest = last->uuid;
+    fx->peer = o->sends_to;
+    x->sent_at = o->sends_at;
+}
+
+/* ---- reporting ---- */
+
+static bool is_over(const struct turns *s, vi_time now, const struct turn_share *x)
+{
+    bool is_empty = !x->is.running && !x->order.part.is_planned && !x->order.counts_stopped;
+
+    return is_empty && (turn_line_is_acked(&x->line) || !turn_line_is_up(s, now, &x->line));
+}
+
+static void report(struct turns *s, vi_time now)
+{
+    if (now < s->tells_room_until) {
+        struct turn_msg m = {.kind = TURN_MSG_ROOM, .room = s->room};
+        vi_time due = turn_line_say(s, now, &s->room_line, TURN_CLIENT, &s->rep, &m);
+
+        s->look_at = turn_sooner(s->look_at, due);
+    }
+
+    for (unsigned i = s->n_shares; i-- > 0;) {
+        struct turn_share *x = &s->share[i];
+        struct turn_msg m = {TURN_MSG_REPORT, x->env, .times = x->times, .report = x->is};
+        vi_time due = turn_line_say(s, now, &x->line, TURN_CLIENT, &s->rep, &m);
+
+        if (is_over(s, now, x))
+            *x = s->share[--s->n_shares];
+        else
+            s->look_at = turn_sooner(s->look_at, due);
+    }
+}
+
+void turn_shares_look(struct turns *s, vi_time now)
+{
+    const struct turns_hooks *h = &s->cfg.hooks;
+    const struct policy_load *load = policy_own_load(s->cfg.policy);
+    const struct turn_guest *guests;
+    bool with_stopped = false;
+
+    s->room.parks = !load->observes && !load->paused;
+    for (struct turn_share *x = s->share; x < s->share + s->n_shares; x++) {
+        check_lease(s, now, x);
+        begin_count(x);
+        with_stopped |= x->order.counts_stopped;
+    }
+
+    unsigned n = h->guests(h->domains.arg, with_stopped, &guests);
+    if (count_guests(s, now, guests, n) || s->n_shares)
+        s->tells_room_until = now + LINGERS_FOR * s->cfg.period;
+
+    s->look_at = VI_NEVER;
+    for (struct turn_share *x = s->share; x < s->share + s->n_shares; x++) {
+        judge_activity(s, now, x);
+        send_node(s, x, guests, n);
+    }
+    set_caps(s, now, guests, n);
+    report(s, now);
+    s->has_looked = true;
+}
+
+void turn_shares_ordered(struct turns *s, vi_time now, const struct turn_msg *m)
+{
+    if (vi_id_is_zero(&m->env)) {
+        (void)turn_line_hear(&s->room_line, now, &s->rep, m);
+        s->look_at = s->room_line.owes_answer ? now : s->look_at;
+        return;
+    }
+
+    struct turn_share *x = share_of(s, &m->env);
+    if (!x && (m->wants_answer || m->order.part.is_planned))
+        x = add_share(s, &m->env);
+    if (!x || turn_line_hear(&x->line, now, &s->rep, m) == TURN_OUTDATED)
+        return;
+
+    struct turn_order order = m->order;
+    order.parks &= s->room.parks;
+    if (x->line.owes_answer || order.parks != x->order.parks || !x->is.running)
+        s->look_at = now;
+    take_order(s, x, &order);
+    x->times = m->times;
+}
+
+void turn_shares_stayed(struct turns *s, const struct vi_id *env)
+{
+    struct turn_share *x = share_of(s, env);
+    if (!x || !x->sent_at)
+        return;
+
+    x->is.failures++;
+    s->look_at = 0;
+}
+
+struct turn_here turns_here(const struct turns *s, const struct vi_id *env)
+{
+    const struct turn_share *x = share_of(s, env);
+    if (!x)
+        return (struct turn_here){0};
+
+    return (struct turn_here){.has_turn = x->order.has_turn,
+                              .is_parked = x->order.parks,
+                              .awaits_nodes = x->order.part.gets > x->is.running,
+                              .parked_for = x->order.parked_for,
+                              .until_s = x->times.until_s};
+}

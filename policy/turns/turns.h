@@ -1,0 +1,215 @@
+/* Lets parallel jobs take turns on whole CPUs, as a pure core. A job is an environment with a
+ * `run-time`. Every host has this core, which plays up to three parts:
+ *
+ *   share   A host with nodes of a job reports them to the domain's representative. It parks,
+ *           resumes and migrates them as that orders, for as long as the orders are repeated.
+ *   wish    A host that is to make or start a job's nodes asks the representative for their turn.
+ *   book    The representative ranks all jobs, and decides who runs where. For a job without a good
+ *           place it asks the representatives of other domains, which decide for their own hosts.
+ *
+ * Each side keeps telling the other its whole state, so the book stores nothing: the next
+ * representative rebuilds it from the reports. README.md has the rules and the messages. */
+#ifndef POLICY_TURNS_TURNS_H
+#define POLICY_TURNS_TURNS_H
+
+#include "policy/envmove/envmove.h"
+
+#define TURN_NODES        64   /* of a job that is placed or moved as a whole */
+#define TURN_VCPUS        128  /* of such a node */
+#define TURN_JOBS         2048 /* in a domain, with those that only ask for an offer */
+#define TURN_TAG          8    /* bytes of a host's id that stand for it in a place */
+#define TURN_MESSAGE_MAX  1000
+#define TURN_RUN_TIME_MAX (365 * 24 * 3600) /* seconds */
+
+/* The cap of a parked guest, in percent of one CPU. It answers its network with that, and ranks that
+ * spin beside it hardly notice. */
+static inline uint32_t turn_cap(unsigned vcpus)
+{
+    return (vcpus + 7) / 8;
+}
+
+/* How many nodes each host has or gets. */
+struct turn_place {
+    unsigned n;
+    struct turn_seats {
+        uint8_t host[TURN_TAG];
+        unsigned nodes;
+    } on[TURN_NODES];
+};
+/* Counts one more node on that host, unless the place has TURN_NODES other hosts. */
+void turn_place_add(struct turn_place *p, const struct vi_id *host);
+unsigned turn_place_nodes_on(const struct turn_place *p, const struct vi_id *host);
+
+/* ---- what the core asks of its owner ---- */
+
+/* An environment's settings. */
+struct turn_terms {
+    uint32_t run_time_s; /* 0: it is no job */
+    uint32_t priority, shares;
+    bool has_rules;  /* so only the host's policy, which knows them, migrates its nodes */
+    bool is_spread;  /* a rule allows one node on each host */
+    bool stays_home; /* it is a LAN, whose machines are there */
+};
+
+struct turn_guest {
+    struct vi_id uuid, env; /* env is zero if the guest is in none */
+    bool is_of_job;         /* its environment has a `run-time` */
+    bool is_head;           /* of a job: it is never parked, and doesn't migrate with the nodes */
+    bool is_stopped, is_parked, is_migrating, is_movable;
+    bool is_new;    /* it was started a moment ago */
+    bool needs_cpu; /* to shut down or to freeze, so it isn't capped meanwhile */
+    unsigned vcpus;
+    uint64_t kb, disk_kb;
+};
+
+struct turns_hooks {
+    /* Who belongs to which domain, and where an environment may be. Its `arg` is used for all. */
+    struct envmove_hooks domains;
+    /* False: the environment isn't known. */
+    bool (*terms)(void *arg, const struct vi_id *env, struct turn_terms *out);
+    /* Lists the guests that run here, and jobs' stopped nodes if `with_stopped`. Returns their
+     * number; the list is valid until the next call. */
+    unsigned (*guests)(void *arg, bool with_stopped, const struct turn_guest **out);
+    /* As in struct policy_config. */
+    bool (*next_peer)(void *arg, vi_time now, size_t *pos, struct policy_peer *out);
+    /* May this member make and start nodes? */
+    bool (*may_wish)(void *arg, const struct vi_id *host);
+    /* Does this host lead a move of the environment to another domain? */
+    bool (*leads_move)(void *arg, const struct vi_id *env);
+};
+
+struct turns_config {
+    struct vi_id self;
+    const struct policy *policy; /* tells this host's load and mode, and what its guests use */
+    vi_time period;              /* between the policy's evaluations; all waits are multiples */
+    double abroad_kb_s;          /* to another domain, until a job's move has measured that */
+    struct turns_hooks hooks;
+};
+
+/* ---- events and effects ---- */
+
+enum turn_wish_kind { TURN_WISH_NONE, TURN_WISH_MAKE, TURN_WISH_START, TURN_WISH_MOVE };
+
+struct turn_request {
+    enum turn_wish_kind kind;
+    /* The same for each repetition. A new one begins the wait for a place anew. */
+    uint64_t attempt;
+    bool was_refused; /* by the domain that the last attempt has got */
+    uint32_t waited_s;
+    /* MAKE */
+    unsigned nodes, vcpus;
+    uint64_t kb;
+    /* START */
+    struct turn_place at;
+    struct vi_id domain; /* in which those hosts are; zero: this one */
+};
+
+enum turns_event_kind {
+    TURNS_EV_TICK,
+    TURNS_EV_MESSAGE, /* peer, data */
+    TURNS_EV_GUESTS,  /* the guests have changed, or the policy has measured them */
+    TURNS_EV_STAYED,  /* the migration of a node of `env` has failed */
+    /* `request` asks for a turn of `env`. It lapses unless it is repeated within a period. Its kind
+     * NONE ends it at once. */
+    TURNS_EV_WISH
+};
+
+struct turns_event {
+    enum turns_event_kind kind;
+    struct vi_id peer, env;
+    const uint8_t *data;
+    size_t len;
+    const struct turn_request *request;
+};
+
+enum turns_effect_kind {
+    TURNS_FX_SEND,    /* `data` to `peer` */
+    TURNS_FX_PARK,    /* cap `guest` (on), or lift that cap; it is repeated until `guests` shows it */
+    TURNS_FX_MIGRATE, /* `guest` of `env` to `peer`, even if it is stopped */
+    TURNS_FX_LEAVE,   /* begin the move of `env` to the domain `peer` */
+    TURNS_FX_NOTE     /* for people: `env` is parked here for the job `peer` (on), or runs again */
+};
+
+struct turns_effect {
+    enum turns_effect_kind kind;
+    struct vi_id peer, env, guest;
+    bool on;
+    size_t len;
+    uint8_t data[TURN_MESSAGE_MAX];
+};
+
+struct turns;
+struct turns *turns_new(const struct turns_config *cfg); /* NULL: out of memory */
+void turns_configure(struct turns *s, const struct turns_config *cfg);
+void turns_free(struct turns *s);
+void turns_step(struct turns *s, vi_time now, const struct turns_event *ev);
+/* Takes the oldest effect, or returns NULL. It is valid until the next call of any function. An
+ * effect for which there is no memory is lost as a datagram may be, and made again later. */
+const struct turns_effect *turns_effect(struct turns *s);
+vi_time turns_deadline(const struct turns *s);
+
+/* ---- queries ---- */
+
+/* Why a job doesn't run, or never will. The numbers are sent. */
+enum turn_why {
+    TURN_WHY_NONE,
+    TURN_WHY_UNANSWERED, /* by the representative, so far */
+    TURN_WHY_JOBS,       /* other jobs have the CPUs */
+    TURN_WHY_GUESTS,     /* guests without a `run-time` have them */
+    TURN_WHY_MEMORY,
+    TURN_WHY_LIMITS, /* of the lender */
+    TURN_WHY_TOO_MANY_CPUS,
+    TURN_WHY_TOO_MUCH_MEMORY,
+    TURN_WHYS
+};
+
+struct turn_verdict {
+    enum { TURN_MUST_WAIT, TURN_NEVER_FITS, TURN_HAS_COME } is;
+    enum turn_why why;
+    uint32_t until_s;    /* that it is expected to wait; 0: not known */
+    struct vi_id domain; /* of its place; zero: this one */
+    struct turn_place place;
+};
+/* The answer to this host's wish. */
+void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *env,
+                   struct turn_verdict *out);
+
+/* Of a job's nodes on this host. */
+struct turn_here {
+    bool has_turn; /* it runs or is parked, so the representative decides where it goes */
+    bool is_parked;
+    bool awaits_nodes;       /* CPUs are kept here for nodes that are to come */
+    struct vi_id parked_for; /* a job; zero: not known */
+    uint32_t until_s;        /* that it is expected to stay parked */
+};
+struct turn_here turns_here(const struct turns *s, const struct vi_id *env);
+
+/* These three are answered by the representative alone. */
+enum turn_state { TURN_RUNS, TURN_STARTS, TURN_MOVES, TURN_PARKED, TURN_WAITS, TURN_STATES };
+
+struct turn_row {
+    struct vi_id env;
+    struct vi_id domain; /* where it is or will be; zero: here */
+    enum turn_state state;
+    enum turn_why why;
+    struct vi_id parked_for;
+    unsigned nodes, vcpus, hosts;
+    uint32_t used_s, waited_s;
+    uint32_t until_s; /* until it ends if it runs, and else until it runs; 0: not known */
+};
+/* Lists the jobs in their order, from *pos = 0 on. */
+bool turns_next_row(const struct turns *s, unsigned *pos, struct turn_row *out);
+/* Is this host the representative, and has it heard the hosts for long enough to know all jobs? */
+bool turns_knows_all(const struct turns *s, vi_time now);
+/* Lists the host of each node for which CPUs are kept in this domain, and returns their number.
+ * That is 0 for another job with a turn, and -1 if the environment has no turn here. */
+int turns_planned(const struct turns *s, const struct vi_id *env, struct vi_id out[TURN_NODES]);
+
+/* ---- for tests ---- */
+
+/* Returns the invariant that is broken, as a sentence, or NULL if all hold. */
+const char *turns_broken(const struct turns *s);
+/* Decodes a message, and encodes it again. Returns the length, or an error. */
+int turns_message_copy(const uint8_t *data, size_t len, uint8_t out[TURN_MESSAGE_MAX]);
+
+#endif

@@ -1,0 +1,152 @@
+/* What the representative shows of its book, and what must always hold in it. */
+#include "policy/turns/internal.h"
+
+#include <math.h>
+
+static uint32_t whole_seconds(double s)
+{
+    return (uint32_t)fmin(round(s), UINT32_MAX);
+}
+
+struct turn_times turn_times_of(const struct turn_job *j)
+{
+    bool runs = j->shape.is_active && !j->is_parked;
+
+    return (struct turn_times){whole_seconds(j->used_s), whole_seconds(j->waited_s),
+                               whole_seconds(runs ? turn_left_s(j) : j->until_s)};
+}
+
+static enum turn_state state_of(const struct turn_job *j)
+{
+    bool is_placed = j->is_planned || j->answer.is >= ANSWER_PLACING;
+    bool migrates = j->is_planned && (!turn_job_is_wished(j) || j->wish.request.kind == TURN_WISH_MOVE);
+
+    if (migrates || turn_away_is_leaving(j))
+        return TURN_MOVES;
+    if (j->shape.is_active)
+        return j->is_parked ? TURN_PARKED : TURN_RUNS;
+    return is_placed ? TURN_STARTS : TURN_WAITS;
+}
+
+bool turn_row_of(const struct turn_job *j, struct turn_row *out)
+{
+    const struct turn_times t = turn_times_of(j);
+    const struct turn_place *at = &j->wish.request.at;
+    if (!j->shape.is_active && !j->wish.is_firm)
+        return false;
+
+    *out = (struct turn_row){.env = j->env,
+                             .state = state_of(j),
+                             .nodes = j->shape.nodes,
+                             .vcpus = j->shape.vcpus,
+                             .hosts = j->shape.hosts,
+                             .used_s = t.used_s,
+                             .waited_s = t.waited_s,
+                             .until_s = t.until_s};
+    for (unsigned i = 0; !j->shape.nodes && i < at->n; i++)
+        out->nodes += at->on[i].nodes;
+    if (turn_away_is_chosen(j))
+        out->domain = j->away->chosen->domain;
+    if (out->state == TURN_PARKED)
+        out->parked_for = j->parked_for;
+    if (out->state == TURN_PARKED || out->state == TURN_WAITS)
+        out->why = j->why;
+    if (out->state == TURN_MOVES || out->state == TURN_STARTS)
+        out->until_s = 0;
+    return true;
+}
+
+bool turns_next_row(const struct turns *s, unsigned *pos, struct turn_row *out)
+{
+    while (s->book && *pos < s->book->n_jobs) {
+        const struct turn_job *j = s->book->order[(*pos)++];
+
+        if (turn_row_of(j, out))
+            return true;
+        *out = j->abroad;
+        if (out->nodes)
+            return true;
+    }
+    return false;
+}
+
+int turns_planned(const struct turns *s, const struct vi_id *env, struct vi_id out[TURN_NODES])
+{
+    const struct turn_job *j = turn_job_find(s->book, env);
+    int n = 0;
+    if (!j || !(j->shape.is_active || j->is_planned))
+        return -1;
+
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+        for (unsigned k = x->is.running; k < x->part.gets && n < TURN_NODES; k++)
+            out[n++] = x->host->id;
+    return n;
+}
+
+/* ---- invariants ---- */
+
+struct use {
+    unsigned jobs, cpus;
+};
+
+static void add_use(struct use *u, unsigned cpus)
+{
+    u->jobs += cpus > 0;
+    u->cpus += cpus;
+}
+
+/* One job may be too large for its host. */
+static bool is_too_much(struct use u, const struct turn_host *h)
+{
+    return u.jobs > 1 && u.cpus > h->most_cpus;
+}
+
+static bool is_in_others_way(const struct turn_book *b, const struct turn_job *j,
+                             const struct use *running)
+{
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
+        struct use others = running[x->host - b->host];
+
+        if (x->is.running && others.jobs &&
+            (int)(others.cpus + x->is.vcpus) > turn_cpus_for(j, x->host))
+            return true;
+    }
+    return false;
+}
+
+const char *turns_broken(const struct turns *s)
+{
+    static struct use running[TURN_HOSTS], obedient[TURN_HOSTS], planned[TURN_HOSTS];
+    const struct turn_book *b = s->book;
+    if (!b || b->has_news || !turns_knows_all(s, b->decided))
+        return NULL;
+
+    for (unsigned i = 0; i < b->n_hosts; i++)
+        running[i] = obedient[i] = planned[i] = (struct use){0};
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        const struct turn_job *j = b->order[i];
+        bool runs = j->shape.is_active && !j->is_parked;
+        bool obeys = j->shape.may_be_parked && !j->has_lost_host && !j->is_planned;
+
+        if (j->is_parked && j->shape.running && !j->shape.may_be_parked)
+            return "a job is parked on a host in mode observe";
+        for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
+            add_use(&running[x->host - b->host], runs && x->is.running ? x->is.vcpus : 0);
+            add_use(&obedient[x->host - b->host], runs && obeys && x->is.running ? x->is.vcpus : 0);
+            add_use(&planned[x->host - b->host], x->part.gets > x->part.had
+                                                     ? x->part.gets * j->shape.node_vcpus
+                                                     : 0);
+        }
+    }
+
+    for (unsigned i = 0; i < b->n_hosts; i++)
+        if (is_too_much(obedient[i], &b->host[i]) || is_too_much(planned[i], &b->host[i]))
+            return "a CPU is promised to two jobs";
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        const struct turn_job *j = b->order[i];
+
+        if (j->is_parked && !j->wish.is_parked && !is_in_others_way(b, j, running))
+            return "a job is parked while its CPUs are free";
+    }
+    return NULL;
+}

@@ -1,0 +1,144 @@
+/* The messages about turns, and the lines that carry them.
+ *
+ * A line joins two sides, each of which has one state to tell the other. A side sends its state
+ * when that changes, and repeats it until it is acknowledged. The client also sends it once a
+ * period, and the server answers that. So a line that has been silent for a lease is broken. */
+#ifndef POLICY_TURNS_WIRE_H
+#define POLICY_TURNS_WIRE_H
+
+#include "policy/turns/turns.h"
+
+/* What a host has for jobs, whatever they use of it. */
+struct turn_room {
+    unsigned cpus; /* that this domain's other guests leave */
+    unsigned lent; /* of those, to visitors without a `run-time`, which give way to own jobs */
+    unsigned all_cpus;
+    uint64_t kb, all_kb;
+    uint32_t speed;
+    bool parks; /* its mode is `auto` */
+    bool takes_nodes;
+};
+
+/* A host's part in a job's plan. The host only keeps it for the next representative. */
+struct turn_part {
+    bool is_planned;
+    unsigned had, gets; /* nodes */
+};
+
+/* A job's nodes on one host. */
+struct turn_report {
+    unsigned running, stopped; /* stopped ones are only counted while a start waits */
+    unsigned vcpus;            /* of all of them */
+    uint64_t kb;               /* of those that run */
+    unsigned node_vcpus;       /* the most that one has */
+    uint64_t node_kb;
+    uint64_t copied_kb; /* if one migrates */
+    uint32_t copy_s;    /* for that, within the domain */
+    unsigned talk_pct;  /* of its time that a node's traffic takes between two hosts */
+    bool is_active;     /* they are busy or parked, or have only just started */
+    bool is_movable, is_parked;
+    unsigned failures; /* of ordered migrations, since this host has had the job */
+    /* These repeat the last order. */
+    struct turn_part part;
+    unsigned hosts;
+};
+
+struct turn_order {
+    bool has_turn, parks, counts_stopped;
+    struct vi_id parked_for;
+    struct turn_part part;
+    unsigned hosts; /* that have running nodes of the job */
+    /* While the host has `sends_at` nodes, it migrates one of them there. Zero: none. */
+    struct vi_id sends_to;
+    unsigned sends_at;
+};
+
+/* What a place costs a job and others. */
+struct turn_quote {
+    uint32_t speed; /* of its slowest host */
+    unsigned hosts;
+    double harm; /* the sum of turn_urgency() of the jobs that would be parked */
+};
+
+struct turn_wish {
+    struct turn_request request;
+    /* Without this it only asks for a quote. With it, it takes a place of at most `most_harm`. */
+    bool is_firm;
+    double most_harm;
+    bool is_taken;  /* the asker has heard of its place, so it wants no other */
+    bool is_parked; /* MOVE: the nodes that have arrived must wait for the others */
+};
+
+struct turn_answer {
+    uint64_t attempt;
+    enum turn_answer_kind {
+        ANSWER_UNKNOWN, /* the environment isn't known as a job yet */
+        ANSWER_WAITS,
+        ANSWER_NEVER,
+        ANSWER_QUOTE,
+        ANSWER_PLACING, /* the hosts haven't confirmed it yet, or stopped nodes migrate */
+        ANSWER_PLACED
+    } is;
+    enum turn_why why;
+    struct turn_quote quote;
+    struct vi_id domain;
+};
+
+enum turn_kind {
+    TURN_MSG_ROOM = 1, /* host to representative; an empty ORDER without an environment answers */
+    TURN_MSG_REPORT,
+    TURN_MSG_ORDER,
+    TURN_MSG_WISH, /* host to representative, and that to another domain's */
+    TURN_MSG_ANSWER,
+    TURN_MSG_ROW /* a lender tells a job's home how it is, without a line */
+};
+
+/* These change all the time, so they go along with messages, and cause none. */
+struct turn_times {
+    uint32_t used_s, waited_s, until_s;
+};
+
+struct turn_msg {
+    enum turn_kind kind;
+    struct vi_id env;
+    vi_time stamp; /* when the sender's state became this one, by its own clock */
+    vi_time ack;   /* the stamp that it has last heard */
+    bool wants_answer;
+    struct turn_times times;
+
+    struct turn_room room;
+    struct turn_report report;
+    struct turn_order order;
+    struct turn_wish wish;
+    struct turn_answer answer;
+    struct turn_place place; /* of a PLACED answer */
+    struct turn_row row;
+};
+
+/* The encoder returns the length, the decoder 0, or both an error. */
+int turn_encode(const struct turn_msg *m, uint8_t out[TURN_MESSAGE_MAX]);
+int turn_decode(struct turn_msg *m, const uint8_t *data, size_t len);
+
+/* ---- lines; zeros are a new one ---- */
+
+struct turn_line {
+    struct vi_id peer;
+    uint64_t digest; /* of this side's state */
+    vi_time stamp, acked, sent_at;
+    vi_time heard_stamp, heard_at;
+    bool owes_answer;
+};
+
+enum turn_side { TURN_SERVER, TURN_CLIENT };
+enum turn_news { TURN_OUTDATED, TURN_SAME, TURN_NEWS };
+
+/* Sends m, which has this side's state, if that is due. Returns when the next message is. */
+vi_time turn_line_say(struct turns *s, vi_time now, struct turn_line *l, enum turn_side side,
+                      const struct vi_id *peer, struct turn_msg *m);
+enum turn_news turn_line_hear(struct turn_line *l, vi_time now, const struct vi_id *from,
+                              const struct turn_msg *m);
+/* Has the other side heard the state that was said last? */
+bool turn_line_is_acked(const struct turn_line *l);
+bool turn_line_is_up(const struct turns *s, vi_time now, const struct turn_line *l);
+
+#endif

@@ -1,0 +1,101 @@
+/* The part of a host that is to make or start a job's nodes: it keeps asking the representative for
+ * their turn. Its owner stores the order, so a restart of either only begins the asking anew. */
+#include "policy/turns/internal.h"
+
+#define ASKINGS_MAX 1024
+/* A representative may not have the summaries of hosts that have just come. */
+#define NEVER_AFTER (2 * VI_SEC)
+
+static struct turn_asking *asking_of(const struct turns *s, const struct vi_id *env)
+{
+    for (struct turn_asking *a = s->asking; a < s->asking + s->n_askings; a++)
+        if (vi_id_equal(&a->env, env))
+            return a;
+    return NULL;
+}
+
+static struct turn_asking *add_asking(struct turns *s, const struct vi_id *env)
+{
+    struct turn_asking *all =
+        s->n_askings < ASKINGS_MAX ? turn_grown(s->asking, s->n_askings, sizeof *all) : NULL;
+    if (!all)
+        return NULL;
+
+    s->asking = all;
+    all[s->n_askings].env = *env;
+    return &all[s->n_askings++];
+}
+
+static void say(struct turns *s, vi_time now, struct turn_asking *a)
+{
+    struct turn_msg m = {TURN_MSG_WISH, a->env, .times.waited_s = a->wish.request.waited_s,
+                         .wish = a->wish};
+
+    s->ask_at = turn_sooner(s->ask_at, turn_line_say(s, now, &a->line, TURN_CLIENT, &s->rep, &m));
+}
+
+void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
+                    const struct turn_request *r)
+{
+    struct turn_asking *a = asking_of(s, env);
+    if (!a && (r->kind == TURN_WISH_NONE || !(a = add_asking(s, env))))
+        return;
+
+    bool is_new = r->kind != a->wish.request.kind || r->attempt != a->wish.request.attempt;
+    a->renewed = now;
+    a->wish.request.waited_s = r->waited_s;
+    if (!is_new)
+        return;
+
+    a->wish = (struct turn_wish){*r, .is_firm = true, .most_harm = TURN_ANY_HARM};
+    a->answer = (struct turn_answer){0};
+    say(s, now, a);
+}
+
+void turn_wish_answered(struct turns *s, vi_time now, const struct turn_msg *m)
+{
+    struct turn_asking *a = asking_of(s, &m->env);
+    if (!a || turn_line_hear(&a->line, now, &s->rep, m) == TURN_OUTDATED)
+        return;
+
+    if (!a->wish.is_taken && m->answer.attempt == a->wish.request.attempt) {
+        a->answer = m->answer;
+        a->place = m->place;
+        a->until_s = m->times.until_s;
+        a->wish.is_taken = m->answer.is == ANSWER_PLACED;
+        if (a->wish.is_taken) /* so the next representative knows whom to keep asking */
+            a->wish.request.domain = m->answer.domain;
+    }
+    say(s, now, a);
+}
+
+void turn_wishes_say(struct turns *s, vi_time now)
+{
+    s->ask_at = VI_NEVER;
+    for (unsigned i = s->n_askings; i-- > 0;) {
+        struct turn_asking *a = &s->asking[i];
+        bool has_lapsed = now - a->renewed > turn_lease(s);
+        bool is_withdrawn = a->wish.request.kind == TURN_WISH_NONE && turn_line_is_acked(&a->line);
+
+        if (has_lapsed || is_withdrawn)
+            *a = s->asking[--s->n_askings];
+        else
+            say(s, now, a);
+    }
+}
+
+void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *env,
+                   struct turn_verdict *out)
+{
+    const struct turn_asking *a = asking_of(s, env);
+
+    *out = (struct turn_verdict){TURN_MUST_WAIT, .why = TURN_WHY_UNANSWERED};
+    if (a && a->wish.is_taken) {
+        *out = (struct turn_verdict){TURN_HAS_COME, .domain = a->answer.domain, .place = a->place};
+    } else if (a && a->answer.is != ANSWER_UNKNOWN && turn_line_is_up(s, now, &a->line)) {
+        if (a->answer.is == ANSWER_NEVER && now - a->line.stamp >= NEVER_AFTER)
+            out->is = TURN_NEVER_FITS;
+        out->why = a->answer.why;
+        out->until_s = a->until_s;
+    }
+}
