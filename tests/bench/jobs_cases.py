@@ -1,4 +1,5 @@
 """jobs_cases.py: the cases of bench_jobs.py, as experiments of the simulator (tests/sim/README.md)."""
+import random
 from typing import NamedTuple
 
 from jobs_streams import SITES, Stream
@@ -25,16 +26,26 @@ SITES_OF_CASE = {
     "slow-link": Sites(wan="1Gb/s"),
     "chatty": Sites(talk="syncs 500 exchange 20MB/s"),
     "speeds": Sites(hosts="slow 1 60%"),
+    "busy": Sites(streams=(0, 1, 2)),
 }
 
 
+def estimate(number: int, seconds: int) -> int:
+    """What the user of a stream's job asks for: 1 to 4 times the need, but one in ten asks for too little."""
+    rng = random.Random(number)
+    times = rng.uniform(1, 4)
+    return round(seconds * (rng.uniform(0.25, 1) if rng.random() < 0.1 else times))
+
+
 def of_stream(sites: Sites, stream: Stream) -> list[str]:
-    lines = ["run 86400s", "link 10Gb/s", f"wan {sites.wan} 10ms", *COMMON]
+    lines = ["run 240h", "link 10Gb/s", f"wan {sites.wan} 10ms", *COMMON]
     lines += [f"domain D{site} hosts 4 cpus 8 memory 128GB {sites.hosts}" for site in range(SITES)]
     for site, jobs in enumerate(stream):
         for n, job in enumerate(jobs):
             guests = max(1, job.cpus // sites.vcpus)
+            run_time = estimate(sum(map(len, stream[:site])) + n, job.seconds)
             lines += [f"environment J{site}.{n} in D{site} guests {guests} vcpus {sites.vcpus} start {job.start}s "
+                      f"run-time {run_time}s "
                       f"memory {2 * sites.vcpus}GB used {sites.vcpus}GB dirty 50MB/s spins {sites.talk} anywhere",
                       f"stage J{site}.{n} for {job.seconds}s"]
     return lines

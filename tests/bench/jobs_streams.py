@@ -15,6 +15,9 @@ DENSER = 4
 SHORTEST, LONGEST = 120, 2 * HOUR
 # The sizes are those of a machine of 128 processors, of which a site has a quarter.
 FEWEST, MOST, PROCESSORS_OF_CPU = 8, 128, 4
+# The case `busy`: each site gets so many consecutive jobs, so dense that they want that part of its CPUs.
+BUSY_JOBS, BUSY_FIRST, BUSY_STREAMS, BUSY_LOAD, BUSY_LONGEST = 150, 1000, 24, 0.7, 4 * HOUR
+SITE_CPUS, BUSY_CPUS_OF_PROCESSOR = 32, 0.32
 LOG_MOST = 256 << 20  # bytes, unpacked
 
 
@@ -27,8 +30,8 @@ class Job(NamedTuple):
 Stream = list[list[Job]]
 
 
-def read_log(path: str) -> list[Job]:
-    """The jobs that a site could run. Raises ValueError with the cause."""
+def read_rows(path: str) -> list[Job]:
+    """All jobs of a log, with its own sizes and order. Raises ValueError with the cause."""
     with open(path, "rb") as f:
         packed = f.read(2) == b"\x1f\x8b"
     with (gzip.open if packed else open)(path, "rb") as log:
@@ -45,9 +48,32 @@ def read_log(path: str) -> list[Job]:
             start, seconds, processors = (int(float(fields[i])) for i in (1, 3, 4))
         except (IndexError, ValueError, OverflowError):
             raise ValueError(f"line {number} isn't a job of the Standard Workload Format") from None
-        if SHORTEST <= seconds <= LONGEST and FEWEST <= processors <= MOST:
-            jobs.append(Job(start, seconds, processors // PROCESSORS_OF_CPU))
+        jobs.append(Job(start, seconds, processors))
+    return jobs
+
+
+def read_log(path: str) -> list[Job]:
+    """The jobs that a site could run."""
+    jobs = [job._replace(cpus=job.cpus // PROCESSORS_OF_CPU) for job in read_rows(path)
+            if SHORTEST <= job.seconds <= LONGEST and FEWEST <= job.cpus <= MOST]
     return sorted(jobs, key=lambda job: job.start)
+
+
+def read_busy_log(path: str) -> list[Job]:
+    """The jobs of a machine of 100 processors, in guests of 2 vCPUs."""
+    return [job._replace(cpus=min(SITE_CPUS, 2 * max(1, round(job.cpus * BUSY_CPUS_OF_PROCESSOR / 2))))
+            for job in read_rows(path) if SHORTEST <= job.seconds <= BUSY_LONGEST]
+
+
+def busy(jobs: list[Job], number: int) -> Stream:
+    """Raises ValueError if the log is too short."""
+    sites = [jobs[BUSY_FIRST + BUSY_JOBS * (number + BUSY_STREAMS * site):][:BUSY_JOBS] for site in range(SITES)]
+    if any(len(site) < BUSY_JOBS or site[-1].start <= site[0].start for site in sites):
+        raise ValueError(f"it has too few jobs for the busy stream {number}")
+
+    span = sum(job.cpus * job.seconds for site in sites for job in site) / SITE_CPUS / BUSY_LOAD / SITES
+    return [[job._replace(start=max(0, round((job.start - site[0].start) * span / (site[-1].start - site[0].start))))
+             for job in site] for site in sites]
 
 
 def of_log(jobs: list[Job], number: int) -> Stream:

@@ -19,7 +19,7 @@ struct options {
 
 static bool read_systems(struct options *o, const char *list)
 {
-    char names[100], *save = NULL;
+    char names[200], *save = NULL;
     unsigned found = 0;
 
     memset(o->play, 0, sizeof o->play);
@@ -47,7 +47,7 @@ static bool read_options(int argc, char **argv, struct options *o)
         {"--aloud", .flag = &aloud},
         {"--json", .text = &o->json, .shown = "OUT"},
         {"--html", .text = &o->html, .shown = "OUT"},
-        {"--systems", .text = &systems, .shown = "reference,violin-20s,violin-modelled,planner"},
+        {"--systems", .text = &systems, .shown = "reference,violin-modelled,violin-turns,…"},
         {"--seed", .seed = &o->first, .shown = "FIRST"},
         {"--seeds", .whole = &o->seeds, .least = 1, .most = PR_SEEDS},
         {0}};
@@ -78,7 +78,7 @@ static void play(const struct options *o, struct pr_case *c)
 {
     for (unsigned sys = 0; sys < PW_SYSTEMS; sys++) {
         unsigned seeds =
-            sys == PW_VIOLIN_20S || sys == PW_VIOLIN ? o->seeds : 1; /* no chance in others */
+            sys == PW_VIOLIN_20S || sys == PW_VIOLIN || sys == PW_TURNS ? o->seeds : 1; /* no chance in others */
 
         for (unsigned k = 0; o->play[sys] && k < seeds; k++) {
             c->run[sys][k] = policy_run(&c->s, (enum pw_system)sys, o->first + k);

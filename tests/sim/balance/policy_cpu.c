@@ -13,6 +13,20 @@
 #define TRIES  200
 #define ENOUGH 1e-9
 
+/* Ranks that spin lose more than their share, because each step waits for one that isn't running.
+ * Both figures are of a simulation of credit2: what a step loses on a host with more busy vCPUs
+ * than CPUs, and how a parked guest's CPU time is magnified, by the root of the steps per second. */
+#define SHARED_BELOW  0.95
+#define SHARED_STEP_S 0.7e-3
+#define PARKED_GROWTH 0.16
+
+static double most_of(const struct pw_world *w, unsigned guest)
+{
+    double cap = w->guest[guest].cap;
+
+    return cap > 0 ? fmin(cap, pw_guest_demand(w, guest)) : pw_guest_demand(w, guest);
+}
+
 static bool gets_cpu(const struct pw_world *w, unsigned guest)
 {
     return w->env[w->guest[guest].env].state == PW_RUNS;
@@ -23,7 +37,7 @@ static double want(const struct pw_world *w, unsigned guest)
 {
     const struct pw_guest *g = &w->guest[guest];
     const struct pw_env_state *e = &w->env[g->env];
-    double most = pw_guest_demand(w, guest);
+    double most = most_of(w, guest);
 
     if (!gets_cpu(w, guest))
         return 0;
@@ -64,7 +78,7 @@ static double divide(struct pw_world *w, unsigned host)
         struct pw_guest *g = &w->guest[h->guest[k]];
         /* what it could have: its siblings are told this, not what it takes */
         double could =
-            fmin(pw_guest_demand(w, h->guest[k]), fmax(out[k], capacity - (used - out[k])));
+            fmin(most_of(w, h->guest[k]), fmax(out[k], capacity - (used - out[k])));
 
         if (g->stalled || !gets_cpu(w, h->guest[k]))
             could = 0;
@@ -82,19 +96,40 @@ static void reach(struct pw_world *w, unsigned host, unsigned *n_hosts)
     w->work[(*n_hosts)++] = host;
 }
 
+/* The part of a host's time in which a parked guest takes a CPU from the others. */
+static double parked_part(const struct pw_world *w, unsigned host)
+{
+    double caps = 0, wanted = 0;
+
+    for (unsigned k = 0; k < w->host[host].n; k++) {
+        caps += w->guest[w->host[host].guest[k]].cap;
+        wanted += most_of(w, w->host[host].guest[k]);
+    }
+    return wanted > pw_capacity(w, host) ? caps / pw_capacity(w, host) : 0;
+}
+
 static double rate_of(const struct pw_world *w, unsigned env)
 {
     const struct pw_env_state *e = &w->env[env];
-    double rate = INFINITY, demand = pw_guest_demand(w, e->first);
+    const struct pw_env *is = &w->s->env[env];
+    double rate = INFINITY, demand = pw_guest_demand(w, e->first), parked = 0;
     unsigned at[PW_GUESTS];
+    bool is_shared = false;
 
-    for (unsigned k = 0; k < w->s->env[env].guests; k++) {
+    for (unsigned k = 0; k < is->guests; k++) {
         const struct pw_guest *g = &w->guest[e->first + k];
 
         at[k] = g->host;
-        rate = fmin(rate, g->stalled ? 0 : g->share * pw_speed(w, g->host));
+        is_shared |= g->share < SHARED_BELOW * demand;
+        parked = fmax(parked, parked_part(w, g->host));
+        rate = fmin(rate, g->stalled || g->cap > 0 ? 0 : g->share * pw_speed(w, g->host));
     }
-    return rate > 0 ? rate / (1 + pw_waiting_s(w, env, at) * rate / demand) : 0;
+
+    double waiting_s = pw_waiting_s(w, env, at);
+    if (is->spins)
+        waiting_s += is_shared ? is->round_trips * SHARED_STEP_S
+                               : parked * PARKED_GROWTH * sqrt(is->round_trips);
+    return rate > 0 ? rate / (1 + waiting_s * rate / demand) : 0;
 }
 
 static double use_of(const struct pw_world *w, const struct pw_guest *g, double rate)

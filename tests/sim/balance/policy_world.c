@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "policy/place.h"
+#include "policy/policy.h"
 #include "tests/sim/balance/policy_cpu.h"
 #include "tests/sim/balance/policy_talk.h"
 #include "tests/sim/engine/tools.h"
@@ -244,6 +244,15 @@ static unsigned sharing(const struct pw_world *w, const struct pw_guest *of)
     return out > between ? out : between;
 }
 
+static double dirty_kbps(const struct pw_world *w, unsigned guest)
+{
+    const struct pw_guest *g = &w->guest[guest];
+
+    if (g->use <= 0)
+        return 0;
+    return w->s->env[g->env].dirty_kbps * (g->cap > 0 ? g->use / pw_guest_demand(w, guest) : 1);
+}
+
 static void settle_streams(struct pw_world *w)
 {
     for (unsigned k = 0; k < w->n_moving; k++) {
@@ -262,8 +271,8 @@ static void settle_streams(struct pw_world *w)
             g->pause_left -=
                 (vi_time)fmin((double)g->pause_left, fmax(0, span - sent / g->rate_kbps) * 1e6);
         else if (!g->stalled)
-            g->dirtied_kb = fmin((double)g->kb, g->dirtied_kb + w->s->env[g->env].dirty_kbps *
-                                                                    span * (g->use > 0 ? 1 : 0));
+            g->dirtied_kb =
+                fmin((double)g->kb, g->dirtied_kb + dirty_kbps(w, w->moving[k]) * span);
     }
 }
 
@@ -363,6 +372,7 @@ void pw_activate(struct pw_world *w, unsigned guest)
     stop_moving(w, guest);
     take_away(w, guest);
     put(w, guest, to);
+    g->cap = 0; /* its new host parks it anew */
     w->env[g->env].moves++;
     note(w, PW_ARRIVES, g->env, guest, from, to, 0);
 }
@@ -578,6 +588,20 @@ void pw_set_weight(struct pw_world *w, unsigned guest, uint32_t weight)
     w->guest[guest].weight = weight ? weight : 1;
     if (w->guest[guest].host != PW_NOWHERE)
         touch(w, w->guest[guest].host);
+}
+
+void pw_park(struct pw_world *w, unsigned guest, bool on)
+{
+    struct pw_guest *g = &w->guest[guest];
+    const struct pw_env *e = &w->s->env[g->env];
+    if (g->host == PW_NOWHERE || on == (g->cap > 0))
+        return;
+
+    pw_settle_env(w, g->env);
+    if (on && g->index == 0)
+        w->env[g->env].done -= PW_RESUME_S * pw_guest_demand(w, guest);
+    g->cap = on ? turn_cap(e->vcpus) / 100.0 : 0;
+    touch(w, g->host);
 }
 
 void pw_set_memory(struct pw_world *w, unsigned guest, uint64_t kb)

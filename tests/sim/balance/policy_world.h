@@ -59,6 +59,7 @@ struct pw_env {
     char name[PW_NAME];
     unsigned guests, domain, domain_static; /* where it is created with and without adaptation */
     vi_time start;
+    vi_time run_time;    /* that its user has asked for; 0: none */
     uint64_t kb, max_kb; /* of each guest: at first, and at most */
     double dirty_kbps;
     unsigned vcpus;   /* of each guest; 0 stands for 1 */
@@ -125,6 +126,7 @@ struct pw_guest {
     unsigned env, index, host;
     uint32_t domid;
     uint32_t weight;
+    double cap;        /* in CPUs, while it is parked; else 0 */
     uint64_t kb;       /* its memory */
     double share, use; /* CPU offered and taken, at the moment */
     double cpu_s, steal_s;
@@ -239,6 +241,9 @@ double pw_speed(const struct pw_world *w, unsigned host);     /* 1 unless it is 
 double pw_capacity(const struct pw_world *w, unsigned host);  /* the CPUs that dom0 leaves */
 double pw_link_kbps(const struct pw_world *w, unsigned from, unsigned to);
 void pw_set_weight(struct pw_world *w, unsigned guest, uint32_t weight);
+/* A parked job makes no progress, and loses PW_RESUME_S of its work when it runs again. */
+#define PW_RESUME_S 1.0
+void pw_park(struct pw_world *w, unsigned guest, bool on);
 void pw_set_memory(struct pw_world *w, unsigned guest, uint64_t kb); /* the host must have it */
 
 /* A move's stream begins. stall: 0 or so long without progress, `hold` CPUs kept at the source
@@ -255,7 +260,7 @@ double pw_execution_s(const struct pw_world *w,
 /* ---- scenarios (policy_scenario.c) ---- */
 
 #define PW_FILE_MAX     WORDS_FILE_MAX
-#define PW_FILE_ENVS    64
+#define PW_FILE_ENVS    512
 #define PW_FILE_DOMAINS 32
 #define PW_FILE_HOSTS   1000
 

@@ -36,6 +36,12 @@ STAND_IN(void, policy_step, struct policy *p, vi_time now, const struct policy_e
     check(policy_broken(p));
 }
 
+STAND_IN(void, turns_step, struct turns *s, vi_time now, const struct turns_event *ev)
+{
+    __real_turns_step(s, now, ev);
+    check(turns_broken(s));
+}
+
 /* What begins a job, or brings a guest, is followed by a tick. */
 STAND_IN(int, provision_asked, struct provision *m, vi_time now, const struct vi_id *from,
          const uint8_t *data, size_t len, uint8_t out[PROVISION_ANSWER_MAX])

@@ -7,7 +7,7 @@
 
 #include "peer/base/text.h"
 
-#define TIME_MAX (24 * VI_HOUR)
+#define TIME_MAX (240 * VI_HOUR)
 
 static const struct words_unit plain[] = {{"", 1}, {0}}, percent[] = {{"%", 1}, {0}};
 static const struct words_unit times[] = {{"us", 1},   {"ms", 1e3},   {"s", 1e6},
@@ -156,7 +156,7 @@ vi_time words_time(struct words *w)
 {
     vi_time t;
 
-    words_pass(w, words_time_of(words_peek(w), &t), "a time such as 500ms, 20s, 5m (24h at most)");
+    words_pass(w, words_time_of(words_peek(w), &t), "a time such as 500ms, 20s, 5m (240h at most)");
     return t;
 }
 
@@ -181,7 +181,7 @@ void words_open(struct words *w, const char *text, size_t len, struct words_erro
 {
     *err = (struct words_error){0};
     *w = (struct words){.err = err, .rest = text, .end = text + len};
-    words_check(w, len <= WORDS_FILE_MAX, "65536 bytes at most");
+    words_check(w, len <= WORDS_FILE_MAX, "262144 bytes at most");
 }
 
 bool words_next_line(struct words *w)

@@ -11,7 +11,7 @@
 
 #include "peer/base/clock.h"
 
-#define WORDS_FILE_MAX 65536 /* bytes */
+#define WORDS_FILE_MAX 262144 /* bytes */
 #define WORDS_LINE_MAX 320   /* bytes of a line, with its NUL */
 #define WORDS_MAX      40    /* on a line */
 

@@ -7,7 +7,7 @@
 #include "tests/sim/peers/violin.h"
 
 const char *const pw_system_names[PW_SYSTEMS] = {"static", "reference", "violin-20s",
-                                                 "violin-modelled", "planner"};
+                                                 "violin-modelled", "planner", "violin-turns", "queue-site", "queue-all", "queue-shortest"};
 
 static bool say;
 
@@ -29,6 +29,7 @@ static void play_violin(struct pw_run *r)
 
     violin_config_init(&c, r->seed);
     c.stall = r->system == PW_VIOLIN_20S ? PW_STALL : 0;
+    c.turns = r->system == PW_TURNS;
     c.say = say;
     v = violin_new(&c, r->w);
     violin_play(v);
@@ -39,7 +40,7 @@ static void play_violin(struct pw_run *r)
 struct pw_run *policy_run(const struct pw_scenario *s, enum pw_system system, uint64_t seed)
 {
     struct pw_run *r = zeroed(1, sizeof *r);
-    bool places = s->systems_place && system != PW_STATIC && system != PW_REFERENCE;
+    bool places = system >= PW_TURNS || (s->systems_place && system != PW_STATIC && system != PW_REFERENCE);
 
     r->system = system;
     r->seed = seed;
@@ -50,6 +51,8 @@ struct pw_run *policy_run(const struct pw_scenario *s, enum pw_system system, ui
         policy_reference_play(r->w);
     else if (system == PW_PLANNER)
         policy_planner_play(r->w);
+    else if (system >= PW_QUEUE_SITE)
+        policy_queue_play(r->w, system);
     else
         play_violin(r);
     for (unsigned e = 0; e < s->n_envs; e++)

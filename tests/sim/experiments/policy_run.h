@@ -10,6 +10,10 @@ enum pw_system {
     PW_VIOLIN_20S, /* whole peers (violin.h); a guest that moves stalls for PW_STALL */
     PW_VIOLIN,     /* … stalls as its memory, its dirty rate and the link make it */
     PW_PLANNER,    /* a central planner of whole jobs: policy_planner.c */
+    PW_TURNS,      /* as PW_VIOLIN, and environments with a `run-time` take turns */
+    PW_QUEUE_SITE, /* a batch queue in each domain: policy_queue.c */
+    PW_QUEUE_ALL,  /* one for all domains */
+    PW_QUEUE_SHORTEST, /* the same, with the shortest `run-time` first */
     PW_SYSTEMS
 };
 extern const char *const pw_system_names[PW_SYSTEMS];
@@ -38,5 +42,6 @@ double pw_overall_s(const struct pw_world *w); /* from the first start to the la
 
 void policy_reference_play(struct pw_world *w);
 void policy_planner_play(struct pw_world *w);
+void policy_queue_play(struct pw_world *w, enum pw_system system);
 
 #endif

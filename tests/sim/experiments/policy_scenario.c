@@ -141,6 +141,8 @@ static void of_env(struct words *w, struct pw_env *e)
         add_stage(w, e, e->vcpus, e->vcpus * WORK_OF_SIZE * z / e->guests);
     } else if (words_take(w, "start")) {
         e->start = words_time(w);
+    } else if (words_take(w, "run-time")) {
+        e->run_time = words_time(w);
     } else if (words_take(w, "memory")) {
         e->kb = memory(w);
     } else if (words_take(w, "maximum")) {
@@ -168,7 +170,7 @@ static void of_env(struct words *w, struct pw_env *e)
         words_need(w, "each");
         words_need(w, "host");
     } else {
-        words_fail(w, "size, start, memory, maximum, used, dirty, vcpus, data, priority, spins, "
+        words_fail(w, "size, start, run-time, memory, maximum, used, dirty, vcpus, data, priority, spins, "
                       "syncs, exchange, anywhere or on each host");
     }
 }
@@ -198,7 +200,7 @@ static void kw_environment(struct words *w, struct pw_scenario *s)
     words_check(w, e.kb, "memory");
     if (!e.max_kb)
         e.max_kb = 4 * e.kb;
-    if (words_check(w, s->n_envs < PW_FILE_ENVS, "64 environments at most"))
+    if (words_check(w, s->n_envs < PW_FILE_ENVS, "512 environments at most"))
         s->env[s->n_envs++] = e;
 }
 

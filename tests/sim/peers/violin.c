@@ -153,6 +153,7 @@ static void pump(struct simhost *sim)
 
     while (more) {
         more = vn_policy_pump(h);
+        more |= vn_turns_pump(h);
         if (rep.on != h->represents) {
             h->represents = rep.on;
             (void)envmoves_step(h->sim->moves, vn_now(h), &rep);
@@ -183,6 +184,7 @@ static int answer_call(void *arg, const struct vi_id *from, unsigned method, con
     case CALL_MOVES: return vn_rules_moves(h, from, body, len, out);
     case CALL_DECLARE: member_declared(&h->m, from, vn_now(h)); return 0;
     case CALL_REDIRECT: member_redirected(&h->m, body, len, vn_now(h)); return 0;
+    case CALL_TURNS: vn_turns_message(h, from, body, len); return CALL_LATER;
     default: return VI_EUNSUPPORTED;
     }
 }
@@ -194,6 +196,8 @@ static void stop(void *node)
     member_close(&h->m);
     simhost_close(h->sim);
     policy_free(h->policy);
+    turns_free(h->turns);
+    free(h->waiting);
     calls_free(h->calls);
     free(h->view);
     free(h->session_s);
@@ -218,6 +222,8 @@ static void *start(void *arg, unsigned n, vi_time now)
     vn_gossip_open(h);
     vn_policy_open(h);
     simhost_open(h->sim);
+    if (v->cfg.turns)
+        vn_turns_open(h);
     return h;
 }
 
@@ -258,8 +264,10 @@ static vi_time deadline(const void *node)
 {
     const struct vn_host *h = node;
 
-    return sooner(sooner(vn_gossip_deadline(h), calls_deadline(h->calls)),
-                  sooner(simhost_deadline(h->sim), policy_deadline(h->policy)));
+    vi_time at = sooner(sooner(vn_gossip_deadline(h), calls_deadline(h->calls)),
+                        sooner(simhost_deadline(h->sim), policy_deadline(h->policy)));
+
+    return h->turns ? sooner(at, turns_deadline(h->turns)) : at;
 }
 
 /* ---- time ---- */
@@ -274,13 +282,20 @@ void vn_catch_up(struct violin *v)
 static void take_notes(struct violin *v)
 {
     vn_hv_streams(v);
+    if (v->has_turn_come) {
+        v->has_turn_come = false;
+        vn_catch_up(v);
+        pw_create_due(v->pw);
+    }
     while (v->notes_taken < v->pw->n_notes) {
-        const struct pw_note *n = &v->pw->note[v->notes_taken++];
+        const struct pw_note n = v->pw->note[v->notes_taken++];
 
-        if (n->kind == PW_CREATED)
-            vn_hv_created(v, n->env);
-        else if (n->kind == PW_FINISHED)
-            vn_hv_ended(v, n->env);
+        if (n.kind == PW_CREATED)
+            vn_hv_created(v, n.env);
+        else if (n.kind == PW_FINISHED)
+            vn_hv_ended(v, n.env);
+        if (n.kind == PW_CREATED || n.kind == PW_REFUSED)
+            vn_turns_order(v, n.env, n.kind == PW_CREATED);
     }
 }
 
@@ -327,7 +342,7 @@ static void go_on(struct violin *v, vi_time t, bool until_over)
     if (!v->begun) {
         world_run(v->site.w, v->begin);
         v->begun = true;
-        if (v->pw->s->systems_place)
+        if (v->pw->placer.place)
             pw_create_due(v->pw);
         vn_catch_up(v);
     }
@@ -404,7 +419,7 @@ struct violin *violin_new(const struct violin_config *cfg, struct pw_world *pw)
     v->pw = pw;
     v->host = zeroed(pw->s->n_hosts, sizeof *v->host);
     v->pool = must_have(gossip_pool_new());
-    if (pw->s->systems_place)
+    if (pw->s->systems_place || cfg->turns)
         pw->placer = (struct pw_placer){vn_place, v};
     make_ids(v);
     vn_rules_open(v);

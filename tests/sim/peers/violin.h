@@ -30,6 +30,7 @@ struct violin_config {
     /* Beside what the scenario says (period, needed, range, floor) and the program's defaults; may
      * be NULL. */
     void (*tune)(struct policy_config *c);
+    bool turns;   /* environments with a `run-time` take turns; otherwise that is ignored */
     bool say;     /* print what the environments' moves say */
     bool measure; /* how long the policy takes, on the machine's clock; not part of the run */
 };

@@ -32,7 +32,8 @@ int vn_handover_admit(struct simhost *sim, const struct handover_view *v,
 
     (void)answer;
     policy_promised(h->policy, vn_now(h), &v->peer, &kb, &pct);
-    needs.crowds = policy_may_crowd(h->policy, vn_now(h), &v->peer);
+    needs.crowds = policy_may_crowd(h->policy, vn_now(h), &v->peer) ||
+                   (h->turns && turns_here(h->turns, &v->guest->env).awaits_nodes);
     if (from == PW_NOWHERE ||
         survey_admit(h->sim->moves, vn_now(h), &v->guest->uuid, &v->peer,
                      h->v->pw->host[from].domain != h->m.domain, &needs, &kb, &pct, &leased) ||
@@ -51,6 +52,8 @@ static void left(struct vn_host *h, const struct handover_effect *fx)
                               .why = fx->why};
 
     h->v->count.failed += fx->err != 0;
+    if (fx->err)
+        vn_turns_stayed(h, &fx->guest->env);
     policy_step(h->policy, vn_now(h), &ev);
 }
 
@@ -69,6 +72,7 @@ bool vn_handover_effect(struct simhost *sim, const struct handover_effect *fx)
 {
     struct vn_host *h = vn_of(sim);
 
+    h->guests_changed |= fx->kind == HANDOVER_FX_OVER;
     if (fx->kind == HANDOVER_FX_ACTIVATE)
         came(h, fx);
     else if (fx->kind == HANDOVER_FX_OVER && fx->role == HANDOVER_SOURCE)

@@ -6,6 +6,16 @@
 #define CONNECTED (10 * VI_MSEC) /* from the request to suspend until the stream arrives */
 #define BUILT     (30 * VI_MSEC) /* from a stream's end to a guest that is there, paused */
 
+/* The hosts list a job's nodes only when all are there, or all are gone. */
+static void tell_turns(struct violin *v, unsigned env)
+{
+    for (unsigned n = 0; vn_takes_turns(v, env) && n < v->pw->s->n_hosts; n++)
+        if (vn_host(v, n)) {
+            vn_host(v, n)->guests_changed = true;
+            simhost_settle(&v->site.host[n]);
+        }
+}
+
 void vn_hv_created(struct violin *v, unsigned env)
 {
     for (unsigned k = 0; k < v->pw->s->env[env].guests; k++) {
@@ -21,6 +31,7 @@ void vn_hv_created(struct violin *v, unsigned env)
         vn_gossip_takes_part(h);
         vn_pump(h);
     }
+    tell_turns(v, env);
 }
 
 /* ---- streams ---- */
@@ -120,6 +131,7 @@ void vn_hv_ended(struct violin *v, unsigned env)
                 vn_gossip_takes_part(vn_host(v, h));
                 vn_pump(vn_host(v, h));
             }
+    tell_turns(v, env);
 }
 
 void vn_hv_suspend(struct vn_host *h, const struct handover_effect *fx)
@@ -190,6 +202,7 @@ int vn_hv_operate(const struct simjob *job, struct handover_event *answer)
     if (err)
         return err;
 
+    h->guests_changed = true;
     if (job->op == HANDOVER_OP_DESTROY) {
         vn_gossip_takes_part(h);
     } else if (job->op == HANDOVER_OP_RESUME) {

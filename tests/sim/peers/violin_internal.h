@@ -27,6 +27,9 @@ struct vn_host {
     uint64_t published;   /* hash of the environments that it said it takes part in */
     struct policy *policy;
     struct calls *calls;
+    struct turns *turns; /* NULL unless jobs take turns */
+    bool guests_changed; /* since that was told of them */
+    unsigned *waiting, n_waiting; /* environments that were ordered here, and wait for their turn */
     uint64_t leased_kb;  /* at the latest evaluation */
     uint32_t *session_s; /* when its session with each host of the domain began; 0: never */
     struct vn_probing {  /* questions of the policy under way */
@@ -56,6 +59,7 @@ struct violin {
         size_t n;
     } took[2]; /* evaluations: all; those that looked at other hosts */
     bool looked;
+    bool has_turn_come; /* for an environment that waits */
 };
 
 /* ---- violin.c: hosts, network, time ---- */
@@ -112,6 +116,7 @@ bool vn_policy_pump(struct vn_host *h); /* did it do anything? */
 int vn_policy_probed(struct vn_host *h, const struct vi_id *from, const uint8_t *body, size_t len,
                      uint8_t *out);
 void vn_policy_domain_load(struct vn_host *h, struct federation_summary *out);
+bool vn_policy_next_peer(void *host, vi_time now, size_t *pos, struct policy_peer *out);
 /* As `h` knows it. False: it doesn't. */
 bool vn_policy_load_of(struct vn_host *h, const struct vi_id *host, struct policy_load *out);
 
@@ -119,6 +124,19 @@ bool vn_policy_load_of(struct vn_host *h, const struct vi_id *host, struct polic
 
 /* For struct pw_placer, with the `struct violin` as `arg`. */
 bool vn_place(void *arg, unsigned env, unsigned host[PW_GUESTS]);
+
+/* ---- violin_turns.c ---- */
+
+void vn_turns_open(struct vn_host *h);
+bool vn_takes_turns(const struct violin *v, unsigned env);
+/* A new environment's time has come, or its nodes are made. */
+void vn_turns_order(struct violin *v, unsigned env, bool is_made);
+/* Returns the number of hosts that it has filled in: 0 while the environment must wait. */
+unsigned vn_turns_place(struct violin *v, unsigned env, unsigned host[PW_GUESTS]);
+void vn_turns_evaluated(struct vn_host *h);
+void vn_turns_message(struct vn_host *h, const struct vi_id *from, const uint8_t *data, size_t len);
+void vn_turns_stayed(struct vn_host *h, const struct vi_id *env);
+bool vn_turns_pump(struct vn_host *h); /* did it do anything? */
 
 /* ---- violin_moves.c ---- */
 

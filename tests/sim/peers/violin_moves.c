@@ -201,6 +201,13 @@ static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, doub
                            why, cap);
 }
 
+static int turn(void *arg, const struct vi_id *id, struct vi_id out[ENVMOVE_GUESTS])
+{
+    const struct vn_host *h = vn_of(arg);
+
+    return h->turns ? turns_planned(h->turns, id, out) : -1;
+}
+
 void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
 {
     struct vn_host *h = vn_of(sim);
@@ -221,6 +228,7 @@ void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
                                       .guest = guest,
                                       .arriving = arriving,
                                       .can_take = can_take,
+                                      .turn = turn,
                                       .rules = vn_rules_all};
 }
 

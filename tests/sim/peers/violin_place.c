@@ -92,13 +92,26 @@ static bool place_in(struct violin *v, const struct pw_env *e, const struct plac
     return n == e->guests;
 }
 
+static bool place_in_turn(struct violin *v, unsigned env, unsigned host[PW_GUESTS])
+{
+    const struct pw_env *e = &v->pw->s->env[env];
+    if (vn_turns_place(v, env, host) != e->guests)
+        return false;
+
+    if (v->pw->host[host[0]].domain != e->domain)
+        note_abroad(v, env, v->pw->host[host[0]].domain);
+    return true;
+}
+
 bool vn_place(void *arg, unsigned env, unsigned host[PW_GUESTS])
 {
     struct violin *v = arg;
     const struct pw_env *e = &v->pw->s->env[env];
     const struct place_guest g = {e->kb, e->vcpus};
-    unsigned domain = domain_for(v, e, &g);
+    if (vn_takes_turns(v, env))
+        return place_in_turn(v, env, host);
 
+    unsigned domain = domain_for(v, e, &g);
     if (domain == e->domain || !place_in(v, e, &g, domain, host))
         return place_in(v, e, &g, e->domain, host);
     note_abroad(v, env, domain);

@@ -43,6 +43,8 @@ static void one_guest(struct vn_host *h, struct policy_guest *p, const struct gu
     p->frozen =
         handover_has_guest(h->sim->handovers, &p->uuid) || envmove_holds(h->sim->moves, &p->uuid);
     p->movable = true;
+    p->cap = (uint32_t)(g->cap * 100 + 0.5);
+    p->has_turn = h->turns && turns_here(h->turns, &p->env).has_turn;
 }
 
 static bool one_peer(const struct vn_host *h, const struct gossip_summary *s,
@@ -71,9 +73,9 @@ bool vn_policy_load_of(struct vn_host *h, const struct vi_id *host, struct polic
     return is_known;
 }
 
-static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+bool vn_policy_next_peer(void *host, vi_time now, size_t *pos, struct policy_peer *out)
 {
-    const struct vn_host *h = arg;
+    const struct vn_host *h = host;
     struct gossip_summary s;
     while (gossip_summary_next(h->m.gossip, now, pos, &s))
         if (one_peer(h, &s, out))
@@ -178,7 +180,7 @@ static uint64_t promised_to_new(const struct vn_host *h)
 
     for (unsigned e = 0; idle_kb && e < w->s->n_envs; e++) {
         const struct pw_env *d = &w->s->env[e];
-        if (w->env[e].state == PW_WAITS && d->start <= w->now && d->domain == h->m.domain &&
+        if (w->env[e].state == PW_WAITS && !vn_takes_turns(h->v, e) && d->start <= w->now && d->domain == h->m.domain &&
             d->kb <= pw_free_kb(w, h->m.n) + idle_kb)
             return d->kb;
     }
@@ -237,6 +239,7 @@ static void evaluate(struct vn_host *h)
     vn_rules_talks(h, s);
     timed_step(h->v, h->policy, vn_now(h), &ev);
     vn_moves_evaluated(h);
+    vn_turns_evaluated(h);
 }
 
 void vn_policy_tick(struct vn_host *h)
@@ -358,7 +361,7 @@ void vn_policy_open(struct vn_host *h)
     c.reserve_kb = 0;
     c.peers = peers_of;
     c.peer = peer_of;
-    c.next_peer = next_peer;
+    c.next_peer = vn_policy_next_peer;
     c.peers_arg = h;
     if (h->v->cfg.tune)
         h->v->cfg.tune(&c);

@@ -77,7 +77,7 @@ static void errors_say_where_and_what(void **state)
     } wrong[] = {
         {"peers 4\nrun 10s\nfrobnicate 3\n", 3, "\"frobnicate\": expected peers, seed"},
         {"peers 4\nrun ten\n", 2, "\"ten\": expected a time"},
-        {"peers 4\nrun 25h\n", 2, "24h at most"},
+        {"peers 4\nrun 241h\n", 2, "240h at most"},
         {"peers 1\nrun 1s\n", 1, "2 to 2000 peers"},
         {"peers 2.5\nrun 1s\n", 1, "2 to 2000 peers"},
         {"peers 2001\nrun 1s\n", 1, "2 to 2000 peers"},
