@@ -29,7 +29,7 @@
     "firmware ssh_keys user_data gateway dns "                                                     \
     "type max_mib vcpus weight ramdisk images disks cmdline network on_poweroff on_reboot "        \
     "on_crash "                                                                                    \
-    "check host allow"
+    "check host allow run_time_s"
 
 const struct rpc_entry methods[] = {
     {"status", answers_do_status, RPC_READ, ""},
@@ -123,10 +123,11 @@ const struct rpc_entry methods[] = {
     {"absent", answers_do_absent, RPC_READ, ""},
     {"env.list", answers_do_env_list, RPC_READ, ""},
     {"env.show", answers_do_env_show, RPC_READ, "name"},
-    {"env.create", answers_do_env_create, RPC_ROOT, "name shares strict priority bridge allow"},
+    {"env.create", answers_do_env_create, RPC_ROOT,
+     "name shares strict priority bridge allow run_time_s"},
     {"env.remove", answers_do_env_remove, RPC_ROOT | RPC_ENVS | RPC_GUESTS, "name force"},
     {"env.make", edits_do_env_make, RPC_ROOT | RPC_ENVS | RPC_GUESTS, GUESTS},
-    {"env.start", provision_do_env_start, RPC_ROOT | RPC_GUESTS, "name"},
+    {"env.start", provision_do_env_start, RPC_ROOT | RPC_GUESTS, "name run_time_s"},
     {"env.stop", provision_do_env_stop, RPC_ROOT | RPC_GUESTS, "name force"},
     {"env.shrink", provision_do_env_shrink, RPC_ROOT | RPC_ENVS | RPC_GUESTS, "name from force"},
     {"env.resize", edits_do_env_resize, RPC_ROOT | RPC_ENVS | RPC_GUESTS,
@@ -145,7 +146,8 @@ const struct rpc_entry methods[] = {
     {"env.ungrant", owners_do_env_ungrant, RPC_ROOT, "name"},
     {"env.grants", owners_do_env_grants, RPC_READ, ""},
     {"env.limit", answers_do_env_limit, RPC_ROOT, "name bandwidth_mib_s"},
-    {"env.migration", answers_do_env_migration, RPC_ROOT, "name max_pause_ms packing sharing"},
+    {"env.migration", answers_do_env_migration, RPC_ROOT,
+     "name max_pause_ms packing sharing run_time_s"},
     {"env.memory", answers_do_env_memory, RPC_ROOT, "name min_mib"},
     {"env.lock", envs_do_lock, RPC_ROOT, "name"},
     {"env.unlock", envs_do_unlock, RPC_ROOT, "name"},

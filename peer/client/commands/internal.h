@@ -102,10 +102,12 @@ void cli_job_sentence(const msgpack_object *job, const char *kind, char *out, si
 /* env/create.c: the environment that the command names, with its options that have a text as keys.
  * Returns 0, or CLI_USAGE with the reason printed. */
 int cli_env_options(struct envfile *f, const struct args *a);
+/* The same for `--run-time` alone. False: it has printed what is wrong. */
+bool cli_env_run_time(struct envfile *f, const struct args *a);
 /* Writes the parameters of env.make. add: to an environment that exists. first,
  * guests: the numbers of the guests to make. check: only ask whether it could be done. */
 struct cli_env_params {
-    struct cli_param param[32];
+    struct cli_param param[33];
     char disks[ENVFILE_DISKS * (ENVFILE_TEXT + 24)];
 };
 /* The domains of all `--allow`, with commas between them. Returns how often it is given. */

@@ -81,6 +81,8 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
         put_uint(w, "bandwidth_mib_s", e->def.bandwidth);
     if (e->migration.min_mib)
         put_uint(w, "min_mib", e->migration.min_mib);
+    if (e->migration.run_time_s)
+        put_uint(w, "run_time_s", e->migration.run_time_s);
     put_flag(w, "locked", envs_is_locked(e));
     put_bool(w, "packing", !e->migration.packing_off);
     put_bool(w, "sharing", !e->migration.sharing_off);
@@ -128,7 +130,7 @@ void answers_do_env_show(struct daemon *d, struct rpc_call *call)
 void answers_do_env_create(struct daemon *d, struct rpc_call *call)
 {
     char name[128], bridge[64] = "", why[300] = "";
-    uint64_t shares = 100, strict = 0, priority = ENV_PRIORITY;
+    uint64_t shares = 100, strict = 0, priority = ENV_PRIORITY, run_time_s = ENV_RUN_TIME_STAYS;
     struct allowed_domains allowed;
     int err;
     if (!rpc_param_text(call, "name", true, name, sizeof name) ||
@@ -136,6 +138,7 @@ void answers_do_env_create(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "shares", ENV_SHARES_MAX, &shares) ||
         !rpc_param_uint(call, "strict", 1, &strict) ||
         !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority) ||
+        !rpc_param_uint(call, "run_time_s", ENV_RUN_TIME_MAX, &run_time_s) ||
         !federation_param_allow(d, call, &allowed))
         return;
     if (allowed.n && !strcmp(bridge, IFACE_NO_BRIDGE)) {
@@ -144,12 +147,14 @@ void answers_do_env_create(struct daemon *d, struct rpc_call *call)
         return;
     }
 
-    bool changes_it = priority != ENV_PRIORITY || allowed.n;
+    bool changes_it = priority != ENV_PRIORITY || allowed.n || run_time_s != ENV_RUN_TIME_STAYS;
     err = changes_it ? net_check_change_right(d, why, sizeof why) : 0;
     if (!err)
         err = envs_create_alike(d, name, (unsigned)shares, strict == 1, bridge, why, sizeof why);
     if (!err && priority != ENV_PRIORITY)
         err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
+    if (!err)
+        err = envs_set_run_time(d, envs_by_name(d, name), run_time_s, why, sizeof why);
     if (!err)
         err = federation_allow_all(d, name, &allowed, why, sizeof why);
     if (!err && bridge[0])
@@ -183,7 +188,7 @@ static uint64_t if_given(const struct rpc_call *call, const char *key, enum env_
 void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
 {
     struct env *e = envs_named(d, call);
-    uint64_t pause, packing, sharing;
+    uint64_t pause, packing, sharing, run_time_s;
     struct env_migration m;
     char why[300] = "";
     int err;
@@ -193,7 +198,9 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
     pause = e->migration.max_pause_ms;
     packing = !e->migration.packing_off;
     sharing = !e->migration.sharing_off;
+    run_time_s = e->migration.run_time_s;
     if (!rpc_param_uint(call, "max_pause_ms", ENV_PAUSE_MS_MAX, &pause) ||
+        !rpc_param_uint(call, "run_time_s", ENV_RUN_TIME_MAX, &run_time_s) ||
         !rpc_param_uint(call, "packing", 1, &packing) ||
         !rpc_param_uint(call, "sharing", 1, &sharing))
         return;
@@ -202,7 +209,9 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
     m.max_pause_ms = (uint32_t)pause;
     m.packing_off = !packing;
     m.sharing_off = !sharing;
+    m.run_time_s = (uint32_t)run_time_s;
     uint64_t parts = if_given(call, "max_pause_ms", ENV_PART_MAX_PAUSE) |
+                     if_given(call, "run_time_s", ENV_PART_RUN_TIME) |
                      if_given(call, "packing", ENV_PART_PACKING_OFF) |
                      if_given(call, "sharing", ENV_PART_SHARING_OFF);
     err = envs_set_migration(d, e, &m, parts, why, sizeof why);

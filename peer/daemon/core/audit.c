@@ -93,7 +93,8 @@ static bool zero_matters(const char *method, const char *key)
         if (!strcmp(method, setters[i]))
             return true;
     return !strcmp(key, "allow") || !strcmp(key, "guests") || !strcmp(key, "min_mib") ||
-           !strcmp(key, "priority") || !strcmp(key, "start_order") || !strcmp(key, "start_delay_s");
+           !strcmp(key, "run_time_s") || !strcmp(key, "priority") || !strcmp(key, "start_order") ||
+           !strcmp(key, "start_delay_s");
 }
 
 /* Returns the name of the parameter that has it, or "". */

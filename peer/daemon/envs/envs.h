@@ -221,6 +221,9 @@ int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, c
                    size_t cap);
 
 /* ---- migration.c ---- */
+/* Does nothing if the environment has this `run-time` already. */
+#define ENV_RUN_TIME_STAYS UINT64_MAX
+int envs_set_run_time(struct daemon *d, struct env *e, uint64_t seconds, char *why, size_t cap);
 /* The environment's `max-pause`, or else this host's; 0: neither has one. e may be NULL. */
 vi_time envs_max_pause(const struct daemon *d, const struct env *e);
 /* What the policy allows as the guest's host_standstill_of(). */

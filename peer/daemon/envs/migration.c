@@ -1,6 +1,6 @@
 /* An environment's settings for migration: the longest pause, and whether what its guests send may
  * be packed, and be left out where the other host has it already. The same record has its
- * `min-memory` and its lock. */
+ * `min-memory`, its `run-time` and its lock. */
 #include "peer/daemon/envs/internal.h"
 
 #include <string.h>
@@ -80,6 +80,16 @@ int envs_set_migration(struct daemon *d, struct env *e, const struct env_migrati
         if (parts & IS(part))
             envs_part_ordered(d, e, (struct env_value){.part = part});
     return 0;
+}
+
+int envs_set_run_time(struct daemon *d, struct env *e, uint64_t seconds, char *why, size_t cap)
+{
+    struct env_migration m = e->migration;
+    if (seconds == ENV_RUN_TIME_STAYS || seconds == m.run_time_s)
+        return 0;
+
+    m.run_time_s = (uint32_t)seconds;
+    return envs_set_migration(d, e, &m, IS(ENV_PART_RUN_TIME), why, cap);
 }
 
 void envs_migration_resign(struct daemon *d, struct env *e, bool all)

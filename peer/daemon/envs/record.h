@@ -74,6 +74,7 @@
 #define ENV_WITNESSES_MAX 5
 #define ENV_MIN_MIB_MAX   1048576
 #define ENV_PAUSE_MS_MAX  86400000
+#define ENV_RUN_TIME_MAX  (365 * 24 * 3600) /* seconds */
 
 /* Each change adds this much to a definition's version, which is more than the milliseconds since
  * 1970 until the year 2109. Of several creations of one environment the earliest counts, and any
@@ -152,6 +153,7 @@ struct env_migration {
         struct vi_id who; /* a hash of a domain's name, or of a member's id */
         enum env_receiver may;
     } receiver[ENV_RECEIVERS];
+    uint32_t run_time_s; /* its `run-time`, which makes it a job; 0: none */
 };
 
 enum env_receiver env_receiver_may(const struct env_migration *m, const char *who);

@@ -30,6 +30,7 @@ static const struct {
     [ENV_PART_PACKING_OFF] = {"compression", ENV_RECORD_MIGRATION, 1},
     [ENV_PART_SHARING_OFF] = {"deduplication", ENV_RECORD_MIGRATION, 1},
     [ENV_PART_MIN_MEMORY] = {"minimum memory", ENV_RECORD_MIGRATION, ENV_MIN_MIB_MAX},
+    [ENV_PART_RUN_TIME] = {"run time", ENV_RECORD_MIGRATION, ENV_RUN_TIME_MAX},
     [ENV_PART_LOST] = {"lost guests", ENV_RECORD_MIGRATION, UINT64_MAX},
     [ENV_PART_RECEIVER] = {"receivers of replicas", ENV_RECORD_MIGRATION, RECEIVER_RECOVERS},
     [ENV_PART_OWNER] = {"owner", ENV_RECORD_GRANT, 0},
@@ -185,7 +186,7 @@ enum env_remedy env_change_remedy(const struct env_change *c, uint64_t record_ve
         return ENV_REMEDY_NONE;
     if (c->is.part == ENV_PART_GUESTS) /* an earlier release drops it, which widens the grant */
         return ENV_REMEDY_RESTORE;
-    if (c->is.part == ENV_PART_RECEIVER) /* it drops this, too, and no operator means that */
-        return ENV_REMEDY_RESTORE;
+    if (c->is.part == ENV_PART_RECEIVER || c->is.part == ENV_PART_RUN_TIME)
+        return ENV_REMEDY_RESTORE; /* it drops these, too, and no operator means that */
     return record_version == with_mark(record_version) ? ENV_REMEDY_RESTORE : ENV_REMEDY_YIELD;
 }

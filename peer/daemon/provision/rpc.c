@@ -27,6 +27,7 @@ struct making {
     bool check; /* only checks the order */
     bool head, strict;
     unsigned first, guests, shares, priority;
+    uint64_t run_time_s; /* or ENV_RUN_TIME_STAYS */
     struct vi_id job, head_host;
     struct making *next; /* in `reserving` */
     char name[ENV_NAME_MAX];
@@ -244,7 +245,9 @@ static bool read_params(struct making *m)
     char head_host[128], name[128], why[PROVISION_WHY];
     uint64_t guests = 0, first = 1, head = 0, add = 0, check = 0, shares = 100, strict = 0,
              spread = 0, priority = ENV_PRIORITY;
+    m->run_time_s = ENV_RUN_TIME_STAYS;
     if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "run_time_s", ENV_RUN_TIME_MAX, &m->run_time_s) ||
         !rpc_param_uint(call, "guests", PROVISION_GUESTS, &guests) ||
         !rpc_param_uint(call, "first", PROVISION_GUESTS, &first) ||
         !rpc_param_uint(call, "head", 1, &head) ||
@@ -277,7 +280,8 @@ static bool read_params(struct making *m)
     if (check_spec(m, why, sizeof why))
         return rpc_refuse(call, VI_EINVAL, "%s", why);
 
-    bool changes_env = spread || m->allowed.n || (!add && priority != ENV_PRIORITY);
+    bool changes_env = spread || m->allowed.n || (!add && priority != ENV_PRIORITY) ||
+                       m->run_time_s != ENV_RUN_TIME_STAYS;
     if (changes_env && !m->look && net_check_operate(m->d, why, sizeof why))
         return rpc_refuse(call, VI_EAUTH, "%s", why);
     return provision_read_host(m->d, call, m->head, &m->head_host) &&
@@ -348,6 +352,8 @@ static void begin(struct making *m)
 
     m->spec.on_lan = e && e->def.bridge[0];
     snprintf(m->spec.gateway, sizeof m->spec.gateway, "%.15s", m->seed.gateway);
+    if (!err && !m->look) /* first, so that other domains get it with the environment */
+        err = envs_set_run_time(m->d, envs_by_id(m->d, &e->def.id), m->run_time_s, why, sizeof why);
     if (!err && !m->look)
         err = federation_allow_all(m->d, m->name, &m->allowed, why, sizeof why);
     if (!err)

@@ -58,7 +58,13 @@ static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind
 
 void provision_do_env_start(struct daemon *d, struct rpc_call *call)
 {
-    by_name(d, call, PROVISION_START);
+    struct env *e = envs_named(d, call);
+    uint64_t run_time_s = ENV_RUN_TIME_STAYS;
+    char why[300] = "";
+
+    if (e && rpc_param_uint(call, "run_time_s", ENV_RUN_TIME_MAX, &run_time_s) &&
+        !rpc_failed(call, envs_set_run_time(d, e, run_time_s, why, sizeof why), why))
+        by_name(d, call, PROVISION_START);
 }
 
 void provision_do_env_stop(struct daemon *d, struct rpc_call *call)

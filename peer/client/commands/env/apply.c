@@ -565,6 +565,11 @@ int cli_env_again(struct cli_client *c, const struct args *a, const struct envfi
                         cli_get_number(r, "shares", 0), cli_get_number(r, "priority", 0),
                         cli_is_true(r, "strict") ? "" : "not ");
 
+    struct envfile said;
+    if (a->run_time && cli_env_run_time(&said, a) &&
+        (double)said.run_time_s != cli_get_number(r, "run_time_s", 0))
+        return cli_fail("%s. It has another `run-time`: use `violin env priority`", c->error);
+
     char wanted[ENVFILE_ALLOW], unallowed[ENVFILE_ALLOW];
     cli_env_allow_option(a, wanted);
     find_unallowed(r, wanted, unallowed);
@@ -643,7 +648,8 @@ const struct cli_command cli_env_apply_commands[] = {
          "The keys are `name`, `guests`, `head` (yes, no or a host), `type`, `kernel`, `ramdisk`, "
          "`image`, `copy`, `disk`, `cloud`, `ssh-key`, `user-data`, `gateway`, `dns`, `cdrom`, "
          "`firmware`, `memory`, `max-memory`, `vcpus`, `weight`, `command-line`, `network`, "
-         "`on-poweroff`, `on-reboot`, `on-crash`, `allow`, `shares`, `priority`, `strict` and "
+         "`on-poweroff`, `on-reboot`, `on-crash`, `allow`, `shares`, `priority`, `run-time`, "
+         "`strict` and "
          "`spread` (yes "
          "or no). They mean what the options of `violin env create` mean; `command-line` is "
          "`--append`. Paths begin in the file's directory. `allow` only adds domains, and `deny` "

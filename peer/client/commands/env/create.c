@@ -109,6 +109,17 @@ int cli_env_options(struct envfile *f, const struct args *a)
     return envfile_set(f, "name", a->arg[0], why, sizeof why) ? cli_usage("%s", why) : CLI_OK;
 }
 
+bool cli_env_run_time(struct envfile *f, const struct args *a)
+{
+    char why[200];
+
+    envfile_defaults(f);
+    if (!a->run_time || !envfile_set(f, "run-time", a->run_time, why, sizeof why))
+        return true;
+    cli_usage("%s", why);
+    return false;
+}
+
 /* A script's variable may be unset. */
 static void warn_if_empty(const char *option, const char *value)
 {
@@ -170,6 +181,7 @@ void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add
     const struct cli_param all[ARRAY_SIZE(out->param)] = {
         P_TEXT_IF(f->type[0], "type", f->type),
         P_NUMBER_IF(f->priority != ENVFILE_UNSAID, "priority", f->priority),
+        P_RUN_TIME(f),
         P_FLAG("spread", f->spread),
         P_FLAG("check", check),
         P_TEXT("name", f->name),
@@ -221,13 +233,14 @@ unsigned cli_env_allow_option(const struct args *a, char out[ENVFILE_ALLOW])
 static int create_empty(struct cli_client *c, const struct args *a, const char *allow)
 {
     uint64_t shares = 100, priority = 50;
+    struct envfile f;
     int err;
     if (!cli_number("`--shares`", a->shares, 1, 10000, &shares) ||
-        !cli_number("`--priority`", a->priority, 0, 100, &priority))
+        !cli_number("`--priority`", a->priority, 0, 100, &priority) || !cli_env_run_time(&f, a))
         return CLI_USAGE;
     const struct cli_param *p =
         CLI_PARAMS(P_NUMBER_IF(a->priority, "priority", priority), P_TEXT("name", a->arg[0]),
-                   P_NUMBER("shares", shares), P_FLAG("strict", a->strict),
+                   P_NUMBER("shares", shares), P_RUN_TIME(&f), P_FLAG("strict", a->strict),
                    P_TEXT("bridge", a->bridge), P_TEXT_IF(allow[0], "allow", allow));
     err = cli_env_show(c, a, "env.create", p);
     return err == CLI_EXISTS ? cli_env_again(c, a, NULL) : err;
@@ -262,10 +275,15 @@ static int do_create(struct cli_client *c, struct args *a)
 
 static int by_name(struct cli_client *c, const struct args *a, const char *method, const char *done)
 {
+    struct envfile f;
     char text[160];
+    if (!cli_env_run_time(&f, a))
+        return CLI_USAGE;
+
     snprintf(text, sizeof text, "%.100s is %s", a->arg[0], done);
-    return run_and_show(c, a, method,
-                        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_FLAG("force", a->force)), text);
+    return run_and_show(
+        c, a, method,
+        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_FLAG("force", a->force), P_RUN_TIME(&f)), text);
 }
 
 static int do_start(struct cli_client *c, struct args *a)
@@ -341,6 +359,9 @@ static const struct cli_option create_options[] = {
         "The environment's part of a CPU that is short, compared with others; the default is 100."),
     CLI_VALUE("priority", 'p', "N", priority,
               "0 to 100; the default is 50. When a host is short, lower priorities give way."),
+    CLI_VALUE("run-time", 0, "TIME", run_time,
+              "Make it a job that needs about this long, like 20m or 2h. It waits for its turn on "
+              "whole CPUs: see `violin queue`."),
     CLI_FLAG("strict", 'x', strict, "Let guests send only with their own MAC and IP addresses."),
     CLI_VALUE("allow", 0, "DOMAIN", listed,
               "Allow it in this other domain, and make its guests there if this one lacks the "
@@ -399,6 +420,11 @@ static const struct cli_option create_options[] = {
                "destroy restart preserve"),
     CLI_FLAG("spread", 0, spread,
              "Never run two of the guests on one host, now and later; at most 16 guests."),
+    {0}};
+static const struct cli_option start_options[] = {
+    CLI_VALUE(
+        "run-time", 0, "TIME", run_time,
+        "First set its `run-time`, like 20m or 2h, which stays. With 0, it is no job any more."),
     {0}};
 static const struct cli_option stop_options[] = {
     CLI_FLAG("force", 'F', force, "Destroy guests that do not power off within 60 s."), {0}};
@@ -468,6 +494,7 @@ const struct cli_command cli_env_create_commands[] = {
              "Guests start in the order that `violin guest set` has given them, and those with "
              "`--autostart no` stay off. So do those from `violin guest create` and clones.\n"
              "A protected guest that is off on an absent host is started on its standby.",
+     .options = start_options,
      .fails = "guests are out of reach, or could not be started",
      .ask = do_start},
     {.name = "env stop",

@@ -23,6 +23,7 @@ static const struct cli_field env_show_fields[] = {
     {"grant.until", "  until", CLI_DATE},
     {"shares", "shares", CLI_COUNT},
     {"priority", "priority", CLI_COUNT},
+    {"run_time_s", "run-time", CLI_SECONDS},
     {"strict", "strict", CLI_YESNO},
     {"mtu", "MTU", CLI_COUNT},
     {"min_mib", "min-memory", CLI_MIB},

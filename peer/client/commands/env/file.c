@@ -25,7 +25,8 @@ enum kind {
     SERVER,
     NAMES,
     SPEED,
-    PERIOD
+    PERIOD,
+    RUN_TIME
 };
 
 /* What a key describes. */
@@ -79,6 +80,7 @@ static const struct key {
     {"bandwidth", SPEED, AT(bandwidth), .least = 0, .most = 100000, .part = OF_ENV},
     {"min-memory", MEMORY, AT(min_memory), .least = 0, .most = 1048576, .part = OF_ENV},
     {"max-pause", PAUSE, AT(max_pause_ms), .least = 0, .most = 86400, .part = OF_ENV},
+    {"run-time", RUN_TIME, AT(run_time_s), .least = 0, .most = 365 * 86400, .part = OF_ENV},
     {"packing", SWITCH, AT(packing), .part = OF_ENV},
     {"sharing", SWITCH, AT(sharing), .part = OF_ENV},
     {"protect", WORD, AT(protect), .words = "no|yes|disks", .part = OF_ENV},
@@ -108,7 +110,7 @@ void envfile_defaults(struct envfile *f)
     f->weight = 256;
     f->shares = 100;
     f->priority = f->min_memory = f->max_pause_ms = f->packing = f->sharing = ENVFILE_UNSAID;
-    f->bandwidth = f->lock = f->replicate = ENVFILE_UNSAID;
+    f->bandwidth = f->run_time_s = f->lock = f->replicate = ENVFILE_UNSAID;
     f->replica_every_s = f->replica_quota = f->replica_checks = ENVFILE_UNSAID;
 }
 
@@ -117,9 +119,14 @@ uint64_t envfile_memory(const struct envfile *f)
     return !f->memory_said && (f->cloud.image[0] || f->cdrom[0]) ? SYSTEM_MEMORY : f->memory;
 }
 
+static bool is_time(const struct key *k)
+{
+    return k->kind == PERIOD || k->kind == RUN_TIME;
+}
+
 static const char *unit_of(const struct key *k)
 {
-    return k->kind == MEMORY ? "MiB" : k->kind == SPEED ? "MiB/s" : k->kind == PERIOD ? "s" : "";
+    return k->kind == MEMORY ? "MiB" : k->kind == SPEED ? "MiB/s" : is_time(k) ? "s" : "";
 }
 
 static enum config_number quantity(const struct key *k, const char *text, uint64_t *out)
@@ -259,6 +266,7 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
     case WHOLE:
     case SPEED:
     case PERIOD:
+    case RUN_TIME:
     case MEMORY: return quantity(k, value, (uint64_t *)(void *)at) ? VI_EINVAL : 0;
     case YESNO:
         if (config_yes(value) < 0)
@@ -286,17 +294,18 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
 
 int envfile_set(struct envfile *f, const char *key, const char *value, char *why, size_t cap)
 {
-    static const char *const allowed[] = {[YESNO] = "yes or no",
-                                          [SWITCH] = "yes or no",
-                                          [PAUSE] = "a time like 0.5 or 300ms, at most a day",
-                                          [HEAD] = "yes, no or the name of a host",
-                                          [KEY_FILE] = "at most 16 files",
-                                          [SERVER] = "up to 3 addresses",
-                                          [NAMES] = "a shorter list",
-                                          [SPEED] = "0 to 100000 MiB/s",
-                                          [PERIOD] = "a time from 5s to 7d",
-                                          [CLOUD] =
-                                              "an image, or an image and a size like debian:20G"};
+    static const char *const allowed[] = {
+        [YESNO] = "yes or no",
+        [SWITCH] = "yes or no",
+        [PAUSE] = "a time like 0.5 or 300ms, at most a day",
+        [HEAD] = "yes, no or the name of a host",
+        [KEY_FILE] = "at most 16 files",
+        [SERVER] = "up to 3 addresses",
+        [NAMES] = "a shorter list",
+        [SPEED] = "0 to 100000 MiB/s",
+        [PERIOD] = "a time from 5s to 7d",
+        [RUN_TIME] = "a time like 20m or 2h, at most 365d, or 0 for none",
+        [CLOUD] = "an image, or an image and a size like debian:20G"};
     const struct key *k = find_key(key, why, cap);
     char range[80];
     if (!k)
@@ -416,7 +425,7 @@ static void write_number(const struct key *k, uint64_t n, char out[ENVFILE_ALLOW
 {
     if (k->kind == SWITCH)
         strcpy(out, n ? "yes" : "no");
-    else if (k->kind == PERIOD)
+    else if (is_time(k) && n)
         write_period(n, out);
     else
         snprintf(out, ENVFILE_ALLOW, "%llu%s", (unsigned long long)n,

@@ -38,6 +38,7 @@
  *
  *   bridge = xenbr0            the existing bridge that a new environment is
  *   bandwidth = 50             MiB/s; 0: no limit
+ *   run-time = 2h              makes it a job; 0: it is none
  *   lock = no                  yes or no
  *   deny = {"mars"}            domains in which it may not be
  *   allow-replicas = {"venus"} domains that may keep replicas; allow-recover is alike
@@ -84,6 +85,7 @@ struct envfile {
     uint64_t guests, memory, max_memory, vcpus, weight, shares; /* max_memory 0: the default */
     uint64_t priority;                                          /* or ENVFILE_UNSAID */
     uint64_t min_memory, max_pause_ms, packing, sharing;        /* the same */
+    uint64_t run_time_s;                                        /* the same */
     bool head, strict, spread, memory_said, spread_said;
     char protect[ENVFILE_TEXT], witnesses[ENVFILE_TEXT]; /* "": the file doesn't say it */
     char head_host[ENVFILE_TEXT], allow[ENVFILE_ALLOW];
@@ -112,6 +114,9 @@ struct envfile {
     unsigned line[ENVFILE_KEYS_MOST]; /* see envfile_line() */
     bool leaves_nodes;                /* it has no key that describes them */
 };
+
+/* The parameter of a method, if the file says it. */
+#define P_RUN_TIME(f) P_NUMBER_IF((f)->run_time_s != ENVFILE_UNSAID, "run_time_s", (f)->run_time_s)
 
 void envfile_defaults(struct envfile *f);
 /* In MiB. A whole system from a cloud image or a disc gets more by default. */

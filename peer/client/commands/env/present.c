@@ -24,7 +24,7 @@ struct env_present *env_present_new(const char *name)
     snprintf(f->name, sizeof f->name, "%s", name);
     strcpy(f->protect, "no");
     f->priority = USUAL_PRIORITY;
-    f->min_memory = f->max_pause_ms = f->bandwidth = f->lock = f->replicate = 0;
+    f->min_memory = f->max_pause_ms = f->bandwidth = f->run_time_s = f->lock = f->replicate = 0;
     f->packing = f->sharing = 1;
     return p;
 }
@@ -182,6 +182,7 @@ static void take_settings(struct envfile *f, const msgpack_object *env)
     f->bandwidth = (uint64_t)cli_get_number(env, "bandwidth_mib_s", 0);
 
     f->min_memory = (uint64_t)cli_get_number(env, "min_mib", 0);
+    f->run_time_s = (uint64_t)cli_get_number(env, "run_time_s", 0);
     f->max_pause_ms = (uint64_t)lround(cli_get_number(env, "max_pause_s", 0) * 1000);
     f->packing = !cli_get(env, "packing") || cli_is_true(env, "packing");
     f->sharing = !cli_get(env, "sharing") || cli_is_true(env, "sharing");

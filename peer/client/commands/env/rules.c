@@ -2,6 +2,7 @@
  * give way when a host is short. */
 #include <string.h>
 
+#include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
 
 const struct cli_field cli_rule_fields[] = {{"number", "RULE", CLI_COUNT},
@@ -72,8 +73,20 @@ static int do_rule(struct cli_client *c, struct args *a)
 static int do_priority(struct cli_client *c, struct args *a)
 {
     uint64_t priority = 0;
-    if (!cli_number("a priority", a->arg[1], 0, 100, &priority))
+    struct envfile f;
+    msgpack_object r;
+    if (!a->arg[1] && !a->run_time)
+        return cli_usage("`violin env priority` needs a priority from 0 to 100, or `--run-time`");
+    if (!cli_number("a priority", a->arg[1], 0, 100, &priority) || !cli_env_run_time(&f, a))
         return CLI_USAGE;
+
+    const struct cli_param *run_time = CLI_PARAMS(P_TEXT("name", a->arg[0]), P_RUN_TIME(&f));
+    if (!a->arg[1])
+        return cli_env_show(c, a, "env.migration", run_time);
+    int err = a->run_time ? cli_call(c, "env.migration", run_time, &r) : CLI_OK;
+    if (err)
+        return err;
+
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("priority", priority));
     return show(c, a, "env.priority", p);
@@ -81,6 +94,11 @@ static int do_priority(struct cli_client *c, struct args *a)
 
 static const struct cli_option options[] = {
     CLI_VALUE("remove", 'r', "N", remove, "Remove the rule with this number."), {0}};
+
+static const struct cli_option priority_options[] = {
+    CLI_VALUE("run-time", 0, "TIME", run_time,
+              "Make it a job that needs about this long, like 20m or 2h. With 0, it is none."),
+    {0}};
 
 const struct cli_command cli_env_rules_commands[] = {
     {.name = "env rule",
@@ -101,9 +119,11 @@ const struct cli_command cli_env_rules_commands[] = {
      .options = options,
      .ask = do_rule},
     {.name = "env priority",
-     .args = "ENV PRIORITY",
+     .args = "ENV [PRIORITY]",
      .what = "Say which environment gives way when a host is short.",
      .text = "PRIORITY is 0 to 100; a new environment has 50. On a host that is short, guests of "
-             "lower priority migrate away first and grow last.",
+             "lower priority migrate away first and grow last. Jobs of higher priority get their "
+             "turn sooner.",
+     .options = priority_options,
      .ask = do_priority},
     {.name = NULL}};

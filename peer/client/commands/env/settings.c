@@ -153,6 +153,8 @@ int env_set_settings(struct cli_client *c, const struct envfile *f, const struct
         err = call(c, "env.priority", CLI_PARAMS(name, P_NUMBER("priority", f->priority)));
     if (!err && env_differs_in(d, "bandwidth"))
         err = call(c, "env.limit", CLI_PARAMS(name, P_NUMBER("bandwidth_mib_s", f->bandwidth)));
+    if (!err && env_differs_in(d, "run-time"))
+        err = call(c, "env.migration", CLI_PARAMS(name, P_NUMBER("run_time_s", f->run_time_s)));
     if (!err && env_migration_differs(d))
         err = cli_set_migration(c, f, &r);
     if (!err && env_differs_in(d, "min-memory"))

@@ -304,6 +304,7 @@ static void test_migration(void **unused)
         m.head.cert_len = i % 2 ? ENV_CERT_MAX : vi_rng_below(&rng, ENV_CERT_MAX);
         memset(m.head.cert, 9, m.head.cert_len);
         m.is.max_pause_ms = ENV_PAUSE_MS_MAX >> vi_rng_below(&rng, 32);
+        m.is.run_time_s = (uint32_t)ENV_RUN_TIME_MAX >> vi_rng_below(&rng, 32);
         m.is.packing_off = vi_rng_below(&rng, 2);
         m.is.sharing_off = vi_rng_below(&rng, 2);
 
