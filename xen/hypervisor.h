@@ -136,6 +136,7 @@ struct hv_guest {
     /* Xen's credit2 scheduler: the default weight is 256; cap is in percent of one CPU, 0 for no
      * cap */
     uint32_t weight, cap;
+    bool parked; /* HV_SET_PARKED, whose cap isn't `cap` */
     /* The memory and the weight that its operator gave it: by its configuration, or later with
      * `xl`. set_memory and set_sched don't change them. */
     uint64_t own_kb;
@@ -296,10 +297,15 @@ enum hv_setting {
      * is that of quiesce_judge(), and the detail of VI_EIO says why. */
     HV_SET_FREEZE,
     HV_SET_THAW,
-    HV_SET_LEAVING /* 0: it migrates, for HV_LEAVING_LASTS (xen/offer_keeper.h) */
+    HV_SET_LEAVING, /* 0: it migrates, for HV_LEAVING_LASTS (xen/offer_keeper.h) */
+    /* A cap in percent of one CPU, which hides the guest's own; 0 lifts it. It is a lease that ends
+     * when the peer stops acting, and with the domain. It also ends when the guest must suspend,
+     * shut down or freeze. VI_EAGAIN: it is doing that, for HV_AWAKE_LASTS at most. */
+    HV_SET_PARKED
 };
 
 #define HV_LEAVING_LASTS (3 * VI_SEC)
+#define HV_AWAKE_LASTS   (60 * VI_SEC)
 
 enum hv_peer { HV_PEER_ACTS, HV_PEER_SILENT, HV_PEER_GONE };
 
@@ -468,8 +474,8 @@ struct hypervisor_ops {
      * agent's fence asks for that, so `remote` has NULL. */
     int (*flush)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
                  void *arg);
-    /* Guests are offered memory only while the peer acts, and its offers go with it. This takes
-     * effect inside the call. Only the agent tells it, so `remote` has NULL. */
+    /* Guests are parked and offered memory only while the peer acts, and its offers go with it.
+     * This takes effect inside the call. Only the agent tells it, so `remote` has NULL. */
     void (*peer)(struct hypervisor *h, enum hv_peer peer);
     /* Ends all operations (their `done` gets VI_ECANCELED) and frees h. The guests stay. */
     void (*close)(struct hypervisor *h);

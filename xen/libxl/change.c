@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#define THAWING_TAKES (5 * VI_SEC)
+
 static void change_own(struct backend_op *op)
 {
     struct backend_dom *dom = backend_find(op->lx, op->domid);
@@ -128,7 +130,8 @@ static void eject(struct backend_op *op)
 void backend_step_change(struct backend_op *op)
 {
     bool only_tells = op->setting == HV_SET_LIMIT || op->setting == HV_SET_LEAVING ||
-                      op->setting == HV_SET_FREEZE || op->setting == HV_SET_THAW;
+                      op->setting == HV_SET_FREEZE || op->setting == HV_SET_THAW ||
+                      op->setting == HV_SET_PARKED;
     enum hv_guest_state state;
     if (!backend_guest_state(op, &state, NULL) || (!only_tells && !backend_alone(op)))
         return;
@@ -148,7 +151,11 @@ void backend_step_change(struct backend_op *op)
     case HV_SET_OWN_WEIGHT: change_own(op); break;
     case HV_SET_NO_DISC: eject(op); break;
     case HV_SET_FREEZE:
-    case HV_SET_THAW: backend_quiesce(op); break;
+    case HV_SET_THAW:
+        backend_wake_for(op, op->setting == HV_SET_FREEZE ? HV_AWAKE_LASTS : THAWING_TAKES);
+        backend_quiesce(op);
+        break;
+    case HV_SET_PARKED: backend_park(op); break;
     case HV_SET_LIMIT:
     case HV_SET_LEAVING: backend_offer_change(op); break;
     }

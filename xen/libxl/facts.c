@@ -274,6 +274,7 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     g->current_kb = info->current_memkb;
     g->max_kb = st->max_kb ? st->max_kb : info->max_memkb;
     read_allotment(lx, dom, g);
+    g->parked = dom->parked;
     g->steal_ns = dom->steal.ns;
     g->restarts_at_crash = st->restarts_at_crash;
     g->unread = !st->read_at;

@@ -205,6 +205,7 @@ void backend_step_shutdown(struct backend_op *op)
 
     if (!can_be_asked(op))
         return;
+    backend_wake_for(op, HV_AWAKE_LASTS);
     backend_tell_of_lost_update(op);
     rc = libxl_domain_shutdown(ctx, op->domid, backend_how(op, ended));
     if (rc == ERROR_NOPARAVIRT)
@@ -218,6 +219,7 @@ void backend_step_ask_reboot(struct backend_op *op)
     if (!can_be_asked(op))
         return;
 
+    backend_wake_for(op, HV_AWAKE_LASTS);
     int rc = libxl_domain_reboot(op->lx->ctx, op->domid, backend_how(op, ended));
     if (rc == ERROR_NOPARAVIRT)
         backend_finish(op, VI_EUNSUPPORTED, "it has no drivers for Xen: stop and start it instead");

@@ -99,7 +99,9 @@ struct backend_dom {
     bool memory_known;  /* backend_memory_appeared() has run for it */
     bool serial_known;  /* its serial port is recorded, or it has none */
     bool steered;       /* its next copy waits after each round */
-    uint32_t slowed, own_cap;  /* the cap that a migration has set, or 0; the one before that */
+    uint32_t slowed, own_cap;  /* the cap that Violin has set, or 0; the one before that */
+    bool parked;               /* `slowed` is that of HV_SET_PARKED */
+    vi_time awake_until;       /* it was asked for something, and isn't parked before then */
     unsigned shared_described; /* how many shared disks its latest description had */
     struct balloon_watch balloon;
     struct guest_own own; /* all zeros until own.c has seen the domain */
@@ -192,7 +194,7 @@ struct backend_op {
     uint64_t held_kb;              /* the guest's target while its balloon comes to rest */
     bool late;                     /* libxl has given up waiting for the guest to suspend */
     struct backend_rounds *rounds; /* NULL: they aren't steered */
-    bool slows;
+    bool slows, wakes;
     struct {
         bool wanted, hooked, failed, cut;
         uint64_t booked; /* pages for which dom0's memory is set aside */
@@ -509,9 +511,16 @@ void backend_scanning_measured(struct backend_op *op, uint64_t took_us);
  * guest `pauses` for a while. Else NULL. */
 const char *backend_scanning_failure(struct backend_op *op);
 
-/* ---- slow.c: the cap of a guest that changes its memory too fast */
+/* ---- slow.c: the cap of a guest that changes its memory too fast, or is parked */
+/* Both leave a parked guest as it is. */
 void backend_slow(struct backend *lx, struct backend_dom *dom, uint32_t cap);
 void backend_unslow(struct backend *lx, struct backend_dom *dom);
+void backend_park(struct backend_op *op); /* HV_SET_PARKED */
+void backend_unpark_all(struct backend *lx);
+/* The guest needs its CPUs for this operation, and isn't parked again while that runs. */
+void backend_wake(struct backend_op *op);
+/* The same for what the guest does afterwards. */
+void backend_wake_for(struct backend_op *op, vi_time lasts);
 /* Call it for a domain that is new to this agent. */
 void backend_slow_recall(struct backend *lx, struct backend_dom *dom);
 /* As libxl_domain_sched_params_get(), but with the guest's own cap. */

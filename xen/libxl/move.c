@@ -287,6 +287,8 @@ static void send_now(struct backend_op *op)
     blocking(op->fd);
     if (!scans || op->scan.wanted)
         backend_rounds_begin(op);
+    if (!op->rounds) /* nobody tells when it must suspend */
+        backend_wake(op);
 
     bool pauses = scans && !op->scan.wanted;
     backend_started(op,

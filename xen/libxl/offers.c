@@ -34,6 +34,8 @@ void backend_offers_peer(struct hypervisor *h, enum hv_peer peer)
 {
     struct backend *lx = (struct backend *)h;
 
+    if (peer != HV_PEER_ACTS)
+        backend_unpark_all(lx);
     for (struct backend_dom *dom = lx->doms; dom < lx->doms + lx->n_doms; dom++) {
         offer_keeper_peer(&dom->offer, peer);
         (void)write_if_due(lx, dom);

@@ -346,6 +346,7 @@ void backend_close(struct hypervisor *h)
     struct backend *lx = (struct backend *)h;
     struct backend_op *op, *next;
 
+    backend_unpark_all(lx);
     lx->closing = true;
     consoles_free(lx->consoles);
     lx->consoles = NULL;

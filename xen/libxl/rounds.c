@@ -258,6 +258,8 @@ static struct backend_op *waiting_copy(const struct backend_op *order)
 /* The guest gets its speed back before it is suspended, because it has to do that itself. */
 static void release(struct backend_op *copy, struct backend_dom *dom, bool stops, uint32_t cap)
 {
+    if (stops)
+        backend_wake(copy);
     copy->slows = !stops && cap;
     if (copy->slows)
         backend_slow(copy->lx, dom, cap);

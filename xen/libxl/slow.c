@@ -1,4 +1,4 @@
-/* Slows a guest while it is copied, by the scheduler's cap, and gives it its own cap back.
+/* Caps a guest while it is copied or parked, and gives it its own cap back.
  *
  * A note in xenstore has both caps, and is written first, so that the next agent can lift the cap
  * if this one dies. The note is kept by UUID: if the guest reboots meanwhile, xl gives the new
@@ -87,7 +87,7 @@ static int set_cap(struct backend *lx, uint32_t domid, int cap)
 
 void backend_slow(struct backend *lx, struct backend_dom *dom, uint32_t cap)
 {
-    int own = cap == dom->slowed ? -1 : own_cap(lx, dom->domid);
+    int own = dom->parked || cap == dom->slowed ? -1 : own_cap(lx, dom->domid);
 
     if (own < 0 || (own > 0 && (uint32_t)own <= cap))
         return;
@@ -104,7 +104,7 @@ void backend_unslow(struct backend *lx, struct backend_dom *dom)
     char uuid[VI_UUID_TEXT];
     int own;
 
-    if (!dom->slowed || backend_lookup(lx, dom->domid, &dom->uuid, &info))
+    if (!dom->slowed || dom->parked || backend_lookup(lx, dom->domid, &dom->uuid, &info))
         return;
     backend_state(&info, &state, &reason);
     libxl_dominfo_dispose(&info);
@@ -118,4 +118,76 @@ void backend_unslow(struct backend *lx, struct backend_dom *dom)
         return;
     dom->slowed = 0;
     (void)backend_xs_write(lx, NULL, NOTE_NODE, vi_uuid_format(&dom->uuid, uuid));
+}
+
+/* ---- parking ---- */
+
+static void unpark(struct backend *lx, struct backend_dom *dom)
+{
+    dom->parked = false;
+    backend_unslow(lx, dom);
+}
+
+static bool needs_cpus(const struct backend *lx, const struct backend_dom *dom)
+{
+    for (const struct backend_op *op = lx->ops; op; op = op->next)
+        if (op->wakes && op->domid == dom->domid)
+            return true;
+    return vi_clock_boottime() < dom->awake_until;
+}
+
+static bool park(struct backend *lx, struct backend_dom *dom, uint32_t cap)
+{
+    if (dom->parked && dom->slowed == cap)
+        return true;
+
+    unpark(lx, dom); /* is_ours() wouldn't know the cap before so large a step */
+    int own = own_cap(lx, dom->domid);
+    dom->parked =
+        own >= 0 && note(lx, dom, (uint32_t)own, cap) && !set_cap(lx, dom->domid, (int)cap);
+    return dom->parked;
+}
+
+void backend_park(struct backend_op *op)
+{
+    struct backend *lx = op->lx;
+    struct backend_dom *dom = backend_find(lx, op->domid);
+    if (!dom) {
+        backend_finish(op, VI_ENOTFOUND, "no such guest");
+        return;
+    }
+
+    if (!op->value && dom->parked)
+        unpark(lx, dom);
+    if (op->value && needs_cpus(lx, dom))
+        backend_finish(op, VI_EAGAIN, "it needs its CPUs to suspend, shut down or freeze");
+    else if (op->value && !park(lx, dom, (uint32_t)op->value))
+        backend_finish(op, VI_EIO, "its cap can't be set");
+    else
+        backend_finish(op, 0, "%s", "");
+}
+
+void backend_unpark_all(struct backend *lx)
+{
+    for (struct backend_dom *dom = lx->doms; dom < lx->doms + lx->n_doms; dom++)
+        if (dom->parked)
+            unpark(lx, dom);
+}
+
+void backend_wake(struct backend_op *op)
+{
+    struct backend_dom *dom = backend_find(op->lx, op->domid);
+
+    op->wakes = true;
+    if (dom && dom->parked)
+        unpark(op->lx, dom);
+}
+
+void backend_wake_for(struct backend_op *op, vi_time lasts)
+{
+    struct backend_dom *dom = backend_find(op->lx, op->domid);
+
+    backend_wake(op);
+    if (dom)
+        dom->awake_until = vi_clock_boottime() + lasts;
 }

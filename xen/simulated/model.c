@@ -289,6 +289,7 @@ void sim_guest_view(const struct sim_guest *g, struct hv_guest *out)
     out->max_kb = g->cfg.max_kb;
     out->weight = g->cfg.weight;
     out->cap = g->cfg.cap;
+    out->parked = g->parked != 0;
     out->n_vifs = g->cfg.n_vifs;
     memcpy(out->vifs, g->cfg.vifs, sizeof out->vifs);
     out->n_disks = sim_put_disks(g, out->disks);
@@ -610,6 +611,8 @@ void sim_model_set_dom0_weight(struct sim_model *m, uint32_t weight)
 
 int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting what, uint64_t value)
 {
+    if (what == HV_SET_PARKED)
+        return sim_park(g, (uint32_t)value, m->now);
     if (g->state != HV_RUNNING || (g->sending && what != HV_SET_LIMIT && what != HV_SET_LEAVING))
         return VI_ESTATE;
     if (what == HV_SET_MEMORY && value > g->current_kb + free_kb(m))
@@ -641,6 +644,7 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
         g->offline_vcpus = 0;
         break;
     case HV_SET_CRASH: g->cfg.on_crash = (enum hv_action)value; break;
+    case HV_SET_PARKED: break;
     }
     if (g->cfg.cap > 100 * g->cfg.vcpus)
         g->cfg.cap = 100 * g->cfg.vcpus;
@@ -660,6 +664,7 @@ int sim_model_suspend(struct sim_model *m, struct sim_guest *g)
         return VI_ESTATE;
     g->state = HV_SUSPENDED;
     g->reason = HV_SUSPEND;
+    g->parked = 0;
     stop_cpu(g);
     return 0;
 }

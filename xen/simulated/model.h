@@ -128,9 +128,11 @@ struct sim_guest {
     /* What its operator gave it, where that isn't cfg.memory_kb or cfg.weight; else 0. */
     uint64_t own_kb;
     uint32_t own_weight;
-    bool sending;    /* it is being sent, so set_memory is refused */
-    bool steered;    /* its next copy waits after each round */
-    uint32_t slowed; /* a cap while it is being sent; 0: none */
+    bool sending;        /* it is being sent, so set_memory is refused */
+    bool steered;        /* its next copy waits after each round */
+    uint32_t slowed;     /* a cap while it is being sent; 0: none */
+    uint32_t parked;     /* the cap of HV_SET_PARKED; 0: none */
+    vi_time awake_until; /* it isn't parked before then */
     /* the target that the guest gets back if it goes on here after it was sent; 0: the present
      * one */
     uint64_t wanted_kb;
@@ -173,6 +175,10 @@ void sim_describe_devices(const struct sim_guest *g, struct hv_description *d);
 /* In scheduler.c: what a guest wants within its vcpus; sets `granted` of all. */
 double sim_cpu_wanted(const struct sim_guest *g);
 void sim_cpu_divide(struct sim_guest *guests, unsigned n, double capacity_pct);
+/* In scheduler.c: the cap that Violin has given it; 0: none. */
+uint32_t sim_cpu_cap(const struct sim_guest *g);
+int sim_park(struct sim_guest *g, uint32_t cap, vi_time now);
+void sim_wake(struct sim_guest *g, vi_time until);
 
 /* In boot.c: a guest's boot loader and console, to and from its description. */
 void sim_boot_describe(const struct sim_guest_config *c, struct hv_description *d);

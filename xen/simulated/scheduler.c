@@ -11,9 +11,29 @@ double sim_cpu_wanted(const struct sim_guest *g)
     return g->cfg.load.cpu < most ? g->cfg.load.cpu : most;
 }
 
+uint32_t sim_cpu_cap(const struct sim_guest *g)
+{
+    return g->parked ? g->parked : g->slowed;
+}
+
+int sim_park(struct sim_guest *g, uint32_t cap, vi_time now)
+{
+    if (cap && now < g->awake_until)
+        return VI_EAGAIN;
+    g->parked = cap;
+    return 0;
+}
+
+void sim_wake(struct sim_guest *g, vi_time until)
+{
+    g->parked = 0;
+    g->awake_until = until;
+}
+
 static double allowed(const struct sim_guest *g)
 {
-    double w = g->slowed && sim_cpu_wanted(g) > g->slowed ? g->slowed : sim_cpu_wanted(g);
+    uint32_t cap = sim_cpu_cap(g);
+    double w = cap && sim_cpu_wanted(g) > cap ? cap : sim_cpu_wanted(g);
     return g->cfg.cap && w > g->cfg.cap ? g->cfg.cap : w;
 }
 

@@ -261,6 +261,12 @@ static int op_set_dom0_weight(struct hypervisor *h, uint32_t weight, hv_done *do
     return sim_job_finish(j, 0, "");
 }
 
+/* Nobody tells when such a guest must suspend, so it isn't parked. */
+static bool is_copied_freely(const struct sim *s, const struct sim_guest *g)
+{
+    return g->sending && (!g->steered || s->no_hook);
+}
+
 static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      enum hv_setting what, uint64_t value, hv_done *done, void *arg)
 {
@@ -268,6 +274,16 @@ static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *u
     struct sim_job *j = guest_job(h, domid, uuid, done, arg, &g);
     if (!j || !g)
         return j ? 0 : VI_ENOMEM;
+    if (what == HV_SET_PARKED) {
+        int refused = value && is_copied_freely(j->sim, g)
+                          ? VI_EAGAIN
+                          : sim_model_change(j->sim->model, g, what, value);
+        return sim_job_finish(j, refused,
+                              refused ? "it needs its CPUs to suspend, shut down or freeze" : "");
+    }
+
+    if (what == HV_SET_FREEZE || what == HV_SET_THAW)
+        sim_wake(g, sim_now(j->sim) + (what == HV_SET_FREEZE ? HV_AWAKE_LASTS : 0));
     int err = sim_model_change(j->sim->model, g, what, value);
     if ((err == VI_EIO || err == VI_EAGAIN) && (what == HV_SET_FREEZE || what == HV_SET_THAW)) {
         sim_save(j->sim, g); /* its agent has noticed the request */
@@ -306,6 +322,8 @@ static int op_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *
                                      : sim_stream_send(j->sim, g, fd, suspended, j);
     if (!err) {
         sim_model_send(g);
+        if (is_copied_freely(j->sim, g))
+            g->parked = 0;
         sim_offer_save(j->sim, g);
         return 0;
     }
@@ -446,6 +464,7 @@ static int ask_to_end(struct hypervisor *h, uint32_t domid, const struct vi_id *
         return sim_job_finish(j, VI_ESTATE, "the guest isn't running");
     if (reason == HV_POWEROFF)
         sim_xl_tell_of_lost_update(j->sim, g);
+    sim_wake(g, sim_now(j->sim) + HV_AWAKE_LASTS);
     if (!g->cfg.load.deaf)
         sim_guest_shutdown(j->sim, g, reason);
     return sim_job_finish(j, 0, "");

@@ -38,7 +38,7 @@
  *   create KEY=VALUE…      makes a guest, see below
  *   list                   one item per guest, separated by "; ": name= uuid= domid= state=
  *                          incoming=0|1 memory= target= maxmem= used= cpu= weight= cap= cpu_ms=
- *                          steal_ms= mac= bridge= slowed= kills=
+ *                          steal_ms= mac= bridge= slowed= parked= kills=
  *   load NAME [cpu=…] [used=…] [dirty=…] [writes=…] [rest=…]   changes a guest's load
  *             [sends=…] [receives=…] [disk-io=…]   MiB/s that are only counted; also for `create`
  *   outside NAME KB [REPORT]   a guest with `reporter=outside` has so much memory now, and has

@@ -137,8 +137,9 @@ static void on_writable(uv_poll_t *poll, int status, int events);
 static double speed_of(const struct sim_guest *g)
 {
     double wants = g->cfg.load.cpu > 0 ? g->cfg.load.cpu : 100.0 * g->cfg.vcpus;
+    uint32_t cap = sim_cpu_cap(g);
 
-    return g->slowed && g->slowed < wants ? g->slowed / wants : 1;
+    return cap && cap < wants ? cap / wants : 1;
 }
 
 /* Memory that the guest has dirtied since the round began, scaled as its memory is. */

@@ -217,9 +217,9 @@ static void try_hypervisor(struct agent *a)
 
 /* ---- the links ------------------------------------------------------------------------------- */
 
-/* Guests may wait for memory only while the peer acts. Any request shows that it does, and it sends
- * one at least every 3 s (peer/daemon/policy/offers.c). Ticks are counted instead of time, so that
- * the agent's own stalls aren't blamed on the peer. */
+/* Guests may wait for memory, or be parked, only while the peer acts. Any request shows that it
+ * does, and it sends one at least every 3 s (peer/daemon/policy/offers.c). Ticks are counted
+ * instead of time, so that the agent's own stalls aren't blamed on the peer. */
 #define PRESENCE_TICK_MS 1000
 #define SILENT_TICKS     6
 
