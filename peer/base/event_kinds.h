@@ -51,6 +51,8 @@
     X(ENV, "env", "an environment", \
       "It was created or removed, or a command for its guests has ended. The history keeps " \
       "failures and rollbacks.") \
+    X(TURN, "turn", "an environment", \
+      "The word `change` is `parked` or `resumed`, for a job's nodes on this host. Word: `for`.") \
     X(AUDIT, "audit", "what a command names", \
       "A change, a console or a refusal. Words: `user`, `address`, `origin`, `method`, " \
       "`environment`, `target`, `result`.") \

@@ -15,6 +15,7 @@
 #include "peer/daemon/power/power.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/protect/release.h"
+#include "peer/daemon/queue/queue.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/replicas/replicas.h"
 #include "peer/daemon/service/service.h"
@@ -137,6 +138,7 @@ const struct rpc_entry methods[] = {
     {"env.job.cancel", provision_do_env_job_cancel, RPC_ROOT, "id"},
     {"env.look", provision_do_env_look, RPC_ROOT | RPC_UNRECORDED | RPC_GUESTS, GUESTS},
     {"env.move", remote_do_env_move, RPC_ROOT | RPC_OTHERS, "name domain"},
+    {"queue", queue_do_list, RPC_READ, "here"},
     {"env.moves", envmove_do_env_moves, RPC_READ, ""},
     {"env.move.show", envmove_do_env_move_show, RPC_READ, "id"},
     {"env.move.cancel", envmove_do_env_move_cancel, RPC_ROOT | RPC_OTHERS, "id"},

@@ -18,6 +18,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/daemon/gains/gains.h"
+#include "peer/daemon/queue/queue.h"
 #include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/methods.h"
 #include "peer/daemon/operations/operations.h"
@@ -58,15 +59,18 @@ struct peer {
 /* When the next turn is due at the latest. */
 static vi_time earliest(struct daemon *d)
 {
-    vi_time t[] = {
-        mesh_io_deadline(d->mesh),    gossip_deadline(d->gossip), calls_deadline(d->calls),
-        host_guests_deadline(d),      policy_next_turn(d),        handover_deadline(d),
-        ethernet_deadline(d),         ethernet_lan_deadline(d),   federation_deadline(d),
-        envmove_deadline(d),          provision_next_turn(d),     guests_deadline(d),
-        images_deadline(d),           net_twins_deadline(d),      protect_deadline(d),
-        gathers_deadline(d->gathers), remote_deadline(d),         operations_deadline(d),
-        quiesce_deadline(d),          verify_deadline(d),         replicas_deadline(d),
-        daemon_now() + VI_SEC};
+    vi_time t[] = {mesh_io_deadline(d->mesh), gossip_deadline(d->gossip),
+                   calls_deadline(d->calls),  host_guests_deadline(d),
+                   policy_next_turn(d),       handover_deadline(d),
+                   ethernet_deadline(d),      ethernet_lan_deadline(d),
+                   federation_deadline(d),    envmove_deadline(d),
+                   provision_next_turn(d),    guests_deadline(d),
+                   images_deadline(d),        net_twins_deadline(d),
+                   protect_deadline(d),       gathers_deadline(d->gathers),
+                   remote_deadline(d),        operations_deadline(d),
+                   quiesce_deadline(d),       verify_deadline(d),
+                   replicas_deadline(d),      queue_deadline(d),
+                   daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
     for (unsigned i = 0; i < ARRAY_SIZE(t); i++)
         if (t[i] < min)
@@ -101,6 +105,7 @@ static void turn(struct daemon *d)
         host_mode_turn(d);
         policy_turn(d, now);
         power_turn(d, now);
+        queue_turn(d, now); /* it may begin a move */
         envmove_turn(d, now);
         gains_turn(d, now);
         provision_turn(d, now);
@@ -252,6 +257,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
     if (!err)
         err = envmove_open(d, why, cap);
     if (!err)
+        err = queue_open(d, remote_forward, why, cap);
+    if (!err)
         err = provision_open(d, why, cap);
     if (!err)
         err = handover_open(d, why, cap);
@@ -355,6 +362,7 @@ static void free_all(struct daemon *d)
     envmove_free(d);
     free(d->gains);
     provision_end(d);
+    queue_free(d);
     policy_close(d); /* what is cancelled while the folders close still tells the policy */
     free(d->orders);
     free(d->power);

@@ -19,6 +19,7 @@
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/provision/place/loads.h"
+#include "peer/daemon/queue/queue.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/replicas/replicas.h"
 #include "peer/daemon/setters.h"
@@ -103,6 +104,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_DISK_LACKS: return handover_disk_lacks(d, body, len, out);
     case CALL_DISK_COPY: return disks_copy_answer(d, body, len, out);
     case CALL_ENVMOVE: return envmove_answer_peer(d, from, body, len, out);
+    case CALL_TURNS: return queue_message(d, from, body, len);
     case CALL_GAIN: return gains_answer(d, from, body, len, out);
     case CALL_QUOTA: return quotas_answer(d, body, len, out);
     case CALL_ENVMAKE:
@@ -270,6 +272,7 @@ static void guests_listed(struct daemon *d)
     handover_guests(d);
     usage_count(d);
     gains_count(d);
+    queue_guests_listed(d);
 }
 
 /* The beginning of a journal record says whether envmove/ or handover/ wrote it. */

@@ -311,6 +311,24 @@ static void write_protection(FILE *out, const msgpack_object *r)
     write_figures(out, cli_get(r, "hosts"), host, ARRAY_SIZE(host), by_host);
 }
 
+/* ---- jobs ---- */
+
+static void write_jobs(FILE *out, const msgpack_object *jobs)
+{
+    static const char *const labels[] = {"environment", "name", "id", "id", NULL};
+    static const char *const with_state[] = {"environment", "name",  "id", "id",
+                                             "state",       "state", NULL};
+    static const struct figure vcpus = {"violin_job_vcpus", "vCPUs of the job's nodes.", "vcpus",
+                                        1};
+    static const struct figure times[] = {
+        {"violin_job_used_seconds", "Time for which the job has run in this turn.", "used_s", 1},
+        {"violin_job_waited_seconds", "Time for which it has waited or been parked.", "waited_s",
+         1}};
+
+    write_figures(out, jobs, &vcpus, 1, with_state);
+    write_figures(out, jobs, times, ARRAY_SIZE(times), labels);
+}
+
 /* ---- this host's replicas ---- */
 
 static void write_replicas(FILE *out, const msgpack_object *status)
@@ -453,6 +471,8 @@ bool metrics_write(FILE *out, const struct metrics_of *m, const struct metrics_c
         return false;
     if (m->protection && cli_length(cli_get(m->protection, "environments")))
         write_protection(out, m->protection);
+    if (m->queue && cli_length(cli_get(m->queue, "jobs")))
+        write_jobs(out, cli_get(m->queue, "jobs"));
     if (m->news) {
         write_news(out, cli_get(m->news, "hosts"));
         write_counts(out, c);

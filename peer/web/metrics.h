@@ -11,7 +11,7 @@
 
 /* The answers of the methods of these names. NULL: there is none. */
 struct metrics_of {
-    const msgpack_object *status, *members, *guests, *news, *protection, *details;
+    const msgpack_object *status, *members, *guests, *news, *protection, *queue, *details;
 };
 
 /* Counts migrations. A host tells each again and again, so their numbers say which are new. */

@@ -53,12 +53,13 @@ enum question {
     ROSTER,
     NEWS,
     PROTECTION,
+    QUEUE,
     DETAILS, /* the last, since it isn't asked each time */
     QUESTIONS
 };
-static const char *const methods[QUESTIONS] = {"status",      "members",       "absent",
-                                               "env.list",    "domain.guests", "guests.all",
-                                               "domain.news", "protection",    "domain.details"};
+static const char *const methods[QUESTIONS] = {
+    "status",     "members",     "absent",     "env.list", "domain.guests",
+    "guests.all", "domain.news", "protection", "queue",    "domain.details"};
 
 struct round {
     struct cli_client client[QUESTIONS]; /* each keeps its answer */
@@ -177,9 +178,9 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
     static const char *const of_envs[] = {"id", "name", "home", "shares", "removed", NULL};
     static const char *const *const only[QUESTIONS] = {
         [STATUS] = of_status, [MEMBERS] = of_members, [ENVIRONMENTS] = of_envs};
-    static const char *const names[QUESTIONS] = {"status",       "members",    "absent",
-                                                 "environments", "guests",     "roster",
-                                                 "news",         "protection", "details"};
+    static const char *const names[QUESTIONS] = {"status", "members", "absent", "environments",
+                                                 "guests", "roster",  "news",   "protection",
+                                                 "queue",  "details"};
     fprintf(out, "{\"at\":%.3f,\"day\":%.3f", seconds(CLOCK_REALTIME), r->day_at);
     if (r->why)
         fprintf(out, ",\"error\":\"%s\"", r->why);
@@ -199,9 +200,13 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
 static struct text write_part(const struct snapshot *s, const struct round *r,
                               enum snapshot_part part)
 {
-    const struct metrics_of m = {result(r, STATUS),     result(r, MEMBERS),
-                                 result(r, GUESTS),     result(r, NEWS),
-                                 result(r, PROTECTION), s->details.zone ? &s->details.data : NULL};
+    const struct metrics_of m = {result(r, STATUS),
+                                 result(r, MEMBERS),
+                                 result(r, GUESTS),
+                                 result(r, NEWS),
+                                 result(r, PROTECTION),
+                                 result(r, QUEUE),
+                                 s->details.zone ? &s->details.data : NULL};
     struct text t = {.p = NULL};
     FILE *out = open_memstream(&t.p, &t.len);
     bool good = out != NULL;

@@ -116,7 +116,7 @@ static bool is_in_others_way(const struct turn_book *b, const struct turn_job *j
 
 const char *turns_broken(const struct turns *s)
 {
-    static struct use running[TURN_HOSTS], obedient[TURN_HOSTS], planned[TURN_HOSTS];
+    struct use running[TURN_HOSTS], obedient[TURN_HOSTS], planned[TURN_HOSTS];
     const struct turn_book *b = s->book;
     if (!b || b->has_news || !turns_knows_all(s, b->decided))
         return NULL;

@@ -369,6 +369,7 @@ static int explain_guest(struct cli_client *c, const struct args *a, const msgpa
         print_guest(r);
         cli_print_obstacles(r, 1, "guest");
         cli_print_guest_protection(cli_get(r, "protection"));
+        cli_explain_turn(c, cli_text(r, "environment"));
         cli_print_moves(c, a->arg[0], "Migrations and failovers");
         print_why_it_left(c, a->arg[0]);
     }
@@ -459,8 +460,11 @@ static int do_explain(struct cli_client *c, struct args *a)
     else if (cli_get(&r, "takes"))
         print_host(&r);
     else {
+        const char *env = cli_text(&r, "environment");
+
         print_env(&r);
-        cli_explain_protection(c, cli_text(&r, "environment"));
+        cli_explain_turn(c, env);
+        cli_explain_protection(c, env);
     }
     return 0;
 }

@@ -17,6 +17,11 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
     cli_env_move_commands[], cli_image_commands[], cli_disk_commands[], cli_keys_commands[],
     cli_domains_commands[], cli_wake_commands[], cli_guest_commands[];
 
+/* queue.c */
+extern const struct cli_command cli_queue_commands[];
+/* Says how its turn stands if the environment is a job. It makes a call. */
+void cli_explain_turn(struct cli_client *c, const char *env);
+
 /* env/replicate.c */
 extern const struct cli_command cli_env_replica_commands[], cli_guest_point_commands[];
 

@@ -54,6 +54,7 @@ struct daemon {
     struct federation *federation;
     struct gains *gains;
     struct envmove_daemon *envmove;
+    struct queue *queue;
     struct provision_daemon *provision;
     struct guests *guests;
     struct disk_orders *disk_orders; /* disks/ */

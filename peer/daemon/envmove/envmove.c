@@ -389,9 +389,16 @@ static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, doub
     return host_can_take(arg, by, kb, pct, leased_kb, leased_pct, why, cap);
 }
 
+static int turn(void *arg, const struct vi_id *env_id, struct vi_id out[ENVMOVE_GUESTS])
+{
+    const struct daemon *d = arg;
+
+    return d->envmove->planned ? d->envmove->planned(d, env_id, out) : -1;
+}
+
 /* ---- opening ---- */
 
-static void configured(struct daemon *d, struct envmove_config *to)
+void envmove_settings(struct daemon *d, struct envmove_config *out)
 {
     struct envmove_config c;
     struct policy_pace pace;
@@ -431,22 +438,23 @@ static void configured(struct daemon *d, struct envmove_config *to)
                                      .former_host = former_host,
                                      .arriving = arriving,
                                      .can_take = can_take,
+                                     .turn = turn,
                                      .wall = wall,
                                      .rules = places_rules_all};
-    *to = c;
+    *out = c;
 }
 
 void envmove_configure(struct daemon *d)
 {
     struct envmove_config c;
-    configured(d, &c);
+    envmove_settings(d, &c);
     (void)envmoves_configure(d->envmove->core, &c); /* the table of settings has the same ranges */
 }
 
 int envmove_open(struct daemon *d, char *why, size_t cap)
 {
     struct envmove_config c;
-    configured(d, &c);
+    envmove_settings(d, &c);
     d->envmove = calloc(1, sizeof *d->envmove);
     if (d->envmove) {
         d->envmove->core = envmoves_new(&c, &d->rng, daemon_now());

@@ -9,6 +9,8 @@
 int envmove_open(struct daemon *d, char *why, size_t cap);
 /* The configuration has changed. */
 void envmove_configure(struct daemon *d);
+/* What the core is configured with, and its hooks. */
+void envmove_settings(struct daemon *d, struct envmove_config *out);
 /* After a restart: first the host's boot id, then each record of the journal. envmove_record()
  * returns false for a record that belongs to another folder. */
 void envmove_boot(struct daemon *d);
@@ -27,6 +29,13 @@ void envmove_came(struct daemon *d, const struct vi_id *guest_id);
  * policy had sent them. */
 void envmove_made_abroad(struct daemon *d, const struct vi_id *job, const struct vi_id *env_id,
                          const char *domain, unsigned vcpus);
+/* For queue/. `planned` answers the core's hook `turn`. */
+typedef int envmove_planned(const struct daemon *d, const struct vi_id *env,
+                            struct vi_id hosts[ENVMOVE_GUESTS]);
+void envmove_use_turns(struct daemon *d, envmove_planned *planned);
+/* At the representative: moves a job to the domain that has a place for it. */
+void envmove_take_turn(struct daemon *d, const struct vi_id *env, const struct vi_id *domain);
+bool envmove_leads(const struct daemon *d, const struct vi_id *env);
 /* Does it run or start here, and nothing keeps it from going along when its environment moves? */
 bool envmove_would_take(struct daemon *d, const struct vi_id *uuid);
 /* The guests of an environment's move that this host has agreed to. */

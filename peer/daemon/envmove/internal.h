@@ -12,6 +12,7 @@
 struct envmove_daemon {
     struct envmoves *core;
     struct quotas *quotas;
+    envmove_planned *planned;
     bool represents; /* this host represents its domain, as the core was told */
     vi_time warn_at;
     uint64_t leased_kb; /* what leases kept when the policy last evaluated */

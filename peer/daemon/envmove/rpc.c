@@ -172,6 +172,27 @@ void envmove_explain(struct daemon *d, struct vi_writer *w, const struct env *e)
     write_moves(d, w, &e->def.id);
 }
 
+/* ---- jobs' turns ---- */
+
+void envmove_use_turns(struct daemon *d, envmove_planned *planned)
+{
+    d->envmove->planned = planned;
+}
+
+/* If the move is refused, the queue sees that this host leads none. */
+void envmove_take_turn(struct daemon *d, const struct vi_id *env, const struct vi_id *domain)
+{
+    struct envmove_event ev = {.kind = ENVMOVE_EV_TURN, .env = *env, .domain = *domain};
+
+    vi_rng_id(&d->rng, &ev.id);
+    (void)envmoves_step(d->envmove->core, daemon_now(), &ev);
+}
+
+bool envmove_leads(const struct daemon *d, const struct vi_id *env)
+{
+    return envmove_lead_busy(d->envmove->core, env);
+}
+
 /* ---- orders (CALL_ENVMOVE) ---- */
 
 struct move_order {

@@ -9,6 +9,7 @@
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/host/witness.h"
+#include "peer/daemon/queue/queue.h"
 #include "xen/storage_id.h"
 #include "peer/daemon/federation/abroad.h"
 
@@ -160,6 +161,7 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_PROVISION, &kb, &pct);
     policy_promised(d->policy, daemon_now(), from, &kb, &pct);
     needs.crowds |= policy_may_crowd(d->policy, daemon_now(), from);
+    needs.crowds |= queue_here(d, &g->env).awaits_nodes; /* the job that is here will be parked */
     if (envmove_admit(d, &g->uuid, from, &needs, &kb, &pct, &leased) && !g->off)
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
                        "the guest is of another domain, which has not asked for room for it first");

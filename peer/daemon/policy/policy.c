@@ -17,8 +17,9 @@
 #include "peer/daemon/handover/old_copies.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/images/images.h"
-#include "peer/daemon/policy/peers.h"
+#include "peer/daemon/places/peers.h"
 #include "peer/daemon/provision/place/loads.h"
+#include "peer/daemon/queue/queue.h"
 #include "policy/host/growth/standby.h"
 #include "xen/storage_id.h"
 #include "policy/survive/survive.h"
@@ -72,7 +73,7 @@ static struct policy_config configured(struct daemon *d)
     p.departures_max = (unsigned)c->departures_max;
     if (c->migration_bandwidth)
         p.bandwidth_kbps = p.bandwidth_limit_kbps = (double)c->migration_bandwidth * 1024;
-    policy_peers_attach(&p);
+    places_peers_attach(&p);
     p.unsuited = places_unsuited;
     p.pace = pace_of;
     p.unsent = unsent_of;
@@ -139,7 +140,8 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->vcpus = g->vcpus;
     p->weight = g->weight;
     p->own_weight = g->own_weight;
-    p->cap = g->cap;
+    p->cap = g->parked ? turn_cap(g->vcpus) : g->cap;
+    p->has_turn = queue_places(d, g, e);
     p->cpu_time_ns = g->cpu_time_ns;
     memcpy(p->io_bytes, g->io_bytes, sizeof p->io_bytes);
     p->current_kb = g->current_kb;
@@ -576,6 +578,7 @@ void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struc
                               .why = why,
                               .told = told,
                               .soon = err && images_awaited(why)};
+    queue_moved(d, guest, err);
     if (policy_off_moved(d, guest, err, why))
         return;
     if (told && lacks_shared_disk(d, guest, err, why)) {

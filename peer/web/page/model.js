@@ -311,6 +311,7 @@ export function combine(answer) {
       guests,
       moves : moves.filter((m) => !m.undecided),
       environments : environmentsOf(answer, guests),
+      jobs : answer.queue?.jobs ?? [],
       protection : protectionOf(answer),
       past : over,
       step,

@@ -7,7 +7,7 @@ import { byName, many, names } from "/model.js";
 import { drawTimeline } from "/timeline.js";
 
 // So many items of each list are shown until the reader asks for all. The button for that is "more-" and the list's name.
-const FOLDS = { issues: 12, environments: 8, hosts: 60, protected: 4, replicas: 6, past: 10, guests: 40 };
+const FOLDS = { issues: 12, environments: 8, hosts: 60, jobs: 8, protected: 4, replicas: 6, past: 10, guests: 40 };
 const unfolded = new Set();
 
 // The items that are shown, in their order. rank: which ones stay, the lowest first.
@@ -122,6 +122,17 @@ function showMoves(moves) {
     bar.value = done;
     bar.setAttribute("aria-label", `${m.guest}: memory that has been copied`);
     put(e.querySelector(".number"), `${Math.round(100 * done)} % of ${memory(m.memory_mib)}`);
+  });
+}
+
+// ---- jobs ----
+
+function showJobs(jobs) {
+  $("queue").hidden = !jobs.length;
+  keep($("jobs"), fold("jobs", jobs), (j) => j.id, (j) => make("li", make("p", make("bdi.name", j.name), make("span")), make("p.note")), (e, j) => {
+    e.classList.toggle("holds", !j.why);
+    put(e.querySelector("span"), ` is ${j.state}${j.until_s ? ` for about ${span(j.until_s)} more` : ""}${j.why ? `: ${j.why}` : ""}.`);
+    put(e.lastChild, `${j.vcpus} vCPUs in ${j.domain}. It has used ${span(j.used_s)} of ${span(j.run_time_s)}, and waited ${span(j.waited_s)}.`);
   });
 }
 
@@ -354,6 +365,7 @@ function render() {
   showFigures(model);
   showMoves(model.moves);
   showHosts(model);
+  showJobs(model.jobs);
   showProtection(model.protection);
   showReplicas(model.status.replicas ?? []);
   showLoad(model);

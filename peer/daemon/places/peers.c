@@ -1,7 +1,7 @@
 /* See peers.h. */
-#include "peer/daemon/policy/peers.h"
+#include "peer/daemon/places/peers.h"
 
-#include "peer/daemon/policy/internal.h"
+#include "peer/daemon/places/places.h"
 
 static bool one_peer(const struct daemon *d, const struct gossip_summary *s,
                      struct policy_peer *out)
@@ -18,9 +18,9 @@ static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct polic
     return gossip_summary_get(d->gossip, now, id, &s) && one_peer(d, &s, out);
 }
 
-static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+bool places_next_peer(void *daemon, vi_time now, size_t *pos, struct policy_peer *out)
 {
-    const struct daemon *d = arg;
+    const struct daemon *d = daemon;
     struct gossip_summary s;
     while (gossip_summary_next(d->gossip, now, pos, &s))
         if (one_peer(d, &s, out))
@@ -41,9 +41,9 @@ static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsi
     return n;
 }
 
-void policy_peers_attach(struct policy_config *c)
+void places_peers_attach(struct policy_config *c)
 {
     c->peers = peers_of;
     c->peer = peer_of;
-    c->next_peer = next_peer;
+    c->next_peer = places_next_peer;
 }

@@ -1,0 +1,54 @@
+/* `violin queue`: the jobs that run, wait or are parked. */
+#include "peer/client/commands/internal.h"
+
+static void print_queue(const msgpack_object *r)
+{
+    static const struct cli_field fields[] = {{"name", "JOB", CLI_NAME},
+                                              {"state", "STATE", CLI_TEXT},
+                                              {"domain", "DOMAIN", CLI_TEXT | CLI_SPARE},
+                                              {"vcpus", "VCPUS", CLI_COUNT},
+                                              {"hosts", "HOSTS", CLI_COUNT | CLI_SPARE},
+                                              {"run_time_s", "RUN TIME", CLI_SECONDS},
+                                              {"used_s", "USED", CLI_SECONDS},
+                                              {"waited_s", "WAITED", CLI_SECONDS | CLI_SPARE},
+                                              {"until_s", "FOR ABOUT", CLI_SECONDS},
+                                              {"why", "WHY", CLI_TEXT},
+                                              {NULL, NULL, CLI_TEXT}};
+
+    cli_table(cli_get(r, "jobs"), fields,
+              "no job runs or waits: `violin env create` and `violin env start` take `--run-time`");
+    if (!cli_is_true(r, "complete"))
+        cli_warn("the representative is new, and may not have heard of all jobs yet");
+}
+
+void cli_explain_turn(struct cli_client *c, const char *env)
+{
+    const msgpack_object *jobs = cli_get(cli_peek(c, "queue", NULL), "jobs");
+
+    for (const msgpack_object *j = NULL; cli_each(jobs, &j);) {
+        if (!cli_text_is(j, "name", env))
+            continue;
+
+        printf("\nThe job %s is %s", env, cli_text(j, "state"));
+        if (cli_get(j, "until_s"))
+            printf(" for about %s more", cli_shown(j, "until_s", CLI_SECONDS));
+        if (cli_get(j, "why"))
+            printf(": %s", cli_text(j, "why"));
+        printf(".\nIt has used %s of its run time of %s, and waited %s. See `violin queue`.\n",
+               cli_shown(j, "used_s", CLI_SECONDS), cli_shown(j, "run_time_s", CLI_SECONDS),
+               cli_shown(j, "waited_s", CLI_SECONDS));
+    }
+}
+
+const struct cli_command cli_queue_commands[] = {
+    {.name = "queue",
+     .args = "",
+     .what = "List the jobs that run, wait or are parked.",
+     .text = "A job is an environment with a `run-time`. It runs on whole CPUs or not at all. The "
+             "list is in the order in which jobs get CPUs, and has this domain's jobs in other "
+             "domains, too.\n"
+             "FOR ABOUT is the time until a running job should end, or another should run. It "
+             "follows from the run times, so it is as rough as those.\n"
+             "`violin operation list` has a waiting job's operation, which can be cancelled.",
+     .call = {"queue", NULL, print_queue}},
+    {.name = NULL}};

@@ -1,0 +1,174 @@
+/* This host's guests as the core of turns sees them, and what it does to the nodes of jobs. */
+#include "peer/daemon/queue/internal.h"
+
+#include "peer/base/log.h"
+#include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/handover/scans.h"
+
+#define NEW_FOR_MS 10000
+#define REASON     "its job has its turn there"
+
+/* Jobs during which a guest may be asked to freeze its file systems or to give up a disk. */
+#define JOBS_ASKING_GUEST                                                                          \
+    (JOB_BIT(JOB_BACKUP) | JOB_BIT(JOB_SNAPSHOT) | JOB_BIT(JOB_REPLICATE) | JOBS_PLUGGING)
+
+/* ---- the list ---- */
+
+/* A guest that this domain's operators have started in another domain's job is their own. */
+static bool is_of_job(struct daemon *d, const struct env *e, const struct vi_id *guest)
+{
+    return e && e->migration.run_time_s && visitor_or_own_env(d, guest);
+}
+
+static bool is_head(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct kept_guest *kept = keeper_find(d->keeper, guest);
+
+    return kept && kept->is.head;
+}
+
+bool queue_places(struct daemon *d, const struct hv_guest *g, const struct env *e)
+{
+    return is_of_job(d, e, &g->uuid) && !is_head(d, &g->uuid) && !e->n_rules &&
+           queue_here(d, &e->def.id).has_turn;
+}
+
+bool queue_has_job_guests(const struct daemon *d)
+{
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        const struct env *e = envs_of_guest(d, g);
+
+        if (g->parked || (e && e->migration.run_time_s))
+            return true;
+    }
+    return false;
+}
+
+static bool is_free_to_go(struct daemon *d, const struct found_guest *g)
+{
+    struct hv_disk disks[HV_DISKS_MAX];
+
+    return !host_pinned(d, &g->uuid, g->name) && !host_guest_protected(d, &g->uuid) &&
+           host_job_keeping(d, &g->uuid).verdict == JOB_RUNS_BESIDE &&
+           !host_has_snapshots(d, disks, found_disks(g, disks));
+}
+
+static void describe_running(struct daemon *d, const struct found_guest *found,
+                             struct turn_guest *out)
+{
+    const struct hv_guest *g = found->listed;
+
+    out->vcpus = g->vcpus;
+    out->kb = g->target_kb;
+    out->is_parked = g->parked;
+    if (!out->is_of_job)
+        return;
+
+    struct guest_status s = guest_status(d->keeper, &g->uuid);
+    out->disk_kb = host_disk_used_kb(d, g);
+    out->is_new = host_guest_for(d, &g->uuid) < NEW_FOR_MS;
+    out->needs_cpu = guest_is_ending(&s) || host_has_job(d, &g->uuid, JOBS_ASKING_GUEST);
+    out->is_movable = g->movable && s.view.running && !guest_is_ending(&s) &&
+                      !handover_awaits_scan(d, g) && !envs_stands_too_long(d, g) &&
+                      is_free_to_go(d, found);
+}
+
+/* False: it is no node that a start would run. */
+static bool describe_stopped(struct daemon *d, const struct found_guest *g, struct turn_guest *out)
+{
+    struct hv_description desc;
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct guest_status s = guest_status(d->keeper, &g->uuid);
+    if (!out->is_of_job || !g->kept || g->kept->is.origin != ORIGIN_MADE ||
+        !guest_described(&g->kept->is, &desc))
+        return false;
+
+    out->is_stopped = true;
+    out->vcpus = desc.vcpus;
+    out->kb = desc.target_kb;
+    out->is_movable =
+        guest_stays_off(&s) && !handover_off_obstacle(d, &g->kept->is) && is_free_to_go(d, g);
+    for (unsigned n = found_disks(g, disks), i = 0; i < n; i++) {
+        const struct disk_info *k =
+            disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &disks[i].id) : NULL;
+
+        out->disk_kb += k ? k->record.sectors / 2 : 0;
+    }
+    return true;
+}
+
+/* A guest that migrates counts at its source until that has destroyed it, and so never nowhere. */
+static bool describe(struct daemon *d, const struct found_guest *g, bool with_stopped,
+                     struct turn_guest *out)
+{
+    bool has_domain = g->listed && g->listed->state != HV_SHUTDOWN;
+    const struct env *e = has_domain || with_stopped ? envs_of_found(d, g) : NULL;
+    if (!e || (g->listed && g->listed->incoming))
+        return false;
+
+    *out = (struct turn_guest){g->uuid, e->def.id, .is_of_job = is_of_job(d, e, &g->uuid)};
+    if (out->is_of_job) {
+        out->is_head = is_head(d, &g->uuid);
+        out->is_migrating = host_is_moving(d, &g->uuid);
+    }
+    if (!has_domain)
+        return describe_stopped(d, g, out);
+
+    describe_running(d, g, out);
+    return true;
+}
+
+unsigned queue_list_guests(void *daemon, bool with_stopped, const struct turn_guest **out)
+{
+    struct daemon *d = daemon;
+    struct turn_guest *all = d->queue->guest;
+    struct found_guest g;
+    unsigned n = 0;
+
+    for (unsigned pos = 0; n < HV_GUESTS_MAX && host_find_next(d, &pos, &g);)
+        n += describe(d, &g, with_stopped, &all[n]);
+    *out = all;
+    return n;
+}
+
+/* ---- orders ---- */
+
+/* The core repeats an order until the list shows it. */
+static void on_parked(void *arg, int err, const char *detail)
+{
+    if (err)
+        vi_log(VI_LOG_DEBUG, "queue", "%s", detail);
+    else
+        host_look_again(arg);
+}
+
+void queue_park(struct daemon *d, const struct vi_id *guest, bool on)
+{
+    const struct hv_guest *g = host_guest(d, guest);
+    struct hypervisor *h = host_hypervisor(d);
+
+    if (g && h->ops->change)
+        (void)h->ops->change(h, g->domid, guest, HV_SET_PARKED, on ? turn_cap(g->vcpus) : 0,
+                             on_parked, d);
+}
+
+int queue_migrate(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer)
+{
+    struct kept_guest *kept = keeper_find(d->keeper, guest);
+    const struct handover_wish wish = {0};
+    char why[HANDOVER_WHY] = "";
+    int err;
+
+    if (host_guest(d, guest) || !kept) {
+        err = handover_start(d, guest, peer, REASON, &wish, NULL, why, sizeof why);
+    } else {
+        kept->watch.moves_off = true;
+        err =
+            handover_start_off(d, guest, peer, HANDOVER_STAYS_OFF, REASON, &wish, why, sizeof why);
+    }
+    if (err)
+        vi_log(VI_LOG_WARN, "queue", "a job's node can't migrate to %s: %s",
+               net_member_name(d, peer), why[0] ? why : vi_strerror(err));
+    return err;
+}

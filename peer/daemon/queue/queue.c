@@ -1,0 +1,222 @@
+/* Drives the core of jobs' turns: answers its questions about environments and hosts, passes its
+ * messages on, and tells people when a job is parked. */
+#include "peer/daemon/queue/internal.h"
+
+#include <stdlib.h>
+
+#include "peer/base/fail.h"
+#include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/places/peers.h"
+
+/* ---- the core's questions ---- */
+
+static bool is_spread(const struct env *e)
+{
+    for (const struct policy_rule *r = e->rule; r < e->rule + e->n_rules; r++)
+        if (r->kind == POLICY_RULE_SPREAD)
+            return true;
+    return false;
+}
+
+static bool terms(void *arg, const struct vi_id *id, struct turn_terms *out)
+{
+    const struct env *e = envs_by_id(arg, id);
+    if (!e)
+        return false;
+
+    *out = (struct turn_terms){.run_time_s = e->migration.run_time_s,
+                               .priority = e->priority,
+                               .shares = e->def.shares,
+                               .has_rules = e->n_rules > 0,
+                               .is_spread = is_spread(e),
+                               .stays_home = env_is_lan(&e->def) || e->attached};
+    return true;
+}
+
+/* The gossip keeps the summary of a host that has just died. */
+static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+{
+    while (places_next_peer(arg, now, pos, out))
+        if (net_is_alive(arg, &out->id))
+            return true;
+    return false;
+}
+
+static bool may_wish(void *arg, const struct vi_id *host)
+{
+    return net_may_run_envs(arg, host);
+}
+
+static bool leads_move(void *arg, const struct vi_id *env)
+{
+    return envmove_leads(arg, env);
+}
+
+static struct turns_config configured(struct daemon *d)
+{
+    struct envmove_config moves;
+
+    envmove_settings(d, &moves);
+    return (struct turns_config){
+        .self = d->me.id,
+        .policy = d->policy,
+        .period = d->cfg.evaluation_period * VI_SEC,
+        .abroad_kb_s = moves.bandwidth_kbps,
+        .hooks = {moves.hooks, terms, queue_list_guests, next_peer, may_wish, leads_move}};
+}
+
+/* ---- life ---- */
+
+int queue_open(struct daemon *d, rpc_forward *forward, char *why, size_t cap)
+{
+    const struct turns_config c = configured(d);
+
+    d->queue = calloc(1, sizeof *d->queue);
+    if (!d->queue || !(d->queue->core = turns_new(&c)))
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
+
+    d->queue->forward = forward;
+    envmove_use_turns(d, queue_planned);
+    return 0;
+}
+
+void queue_free(struct daemon *d)
+{
+    if (d->queue)
+        turns_free(d->queue->core);
+    free(d->queue);
+    d->queue = NULL;
+}
+
+/* ---- events ---- */
+
+/* Before the journal is read, nobody knows which guests migrate. */
+static bool is_ready(const struct daemon *d)
+{
+    return host_recovered(d) && !d->stopping;
+}
+
+static void step(struct daemon *d, struct turns_event ev)
+{
+    if (is_ready(d))
+        turns_step(d->queue->core, daemon_now(), &ev);
+}
+
+void queue_guests_listed(struct daemon *d)
+{
+    if (d->queue)
+        d->queue->has_new_list = true;
+}
+
+static void stayed(struct daemon *d, const struct vi_id *env)
+{
+    step(d, (struct turns_event){TURNS_EV_STAYED, .env = *env});
+}
+
+void queue_moved(struct daemon *d, const struct vi_id *guest, int err)
+{
+    struct found_guest g;
+    const struct env *e = err && host_find_by_id(d, guest, &g) ? envs_of_found(d, &g) : NULL;
+
+    if (e)
+        stayed(d, &e->def.id);
+}
+
+int queue_message(struct daemon *d, const struct vi_id *from, const uint8_t *data, size_t len)
+{
+    step(d, (struct turns_event){TURNS_EV_MESSAGE, *from, .data = data, .len = len});
+    return CALL_LATER;
+}
+
+void queue_wish(struct daemon *d, const struct vi_id *env, const struct turn_request *r)
+{
+    step(d, (struct turns_event){TURNS_EV_WISH, .env = *env, .request = r});
+}
+
+/* ---- effects ---- */
+
+static void note(struct daemon *d, const struct turns_effect *fx)
+{
+    const struct env *e = envs_by_id(d, &fx->env), *other = envs_by_id(d, &fx->peer);
+    struct event *ev;
+    if (!e)
+        return;
+
+    if (fx->on)
+        ev = daemon_event(d, EVENT_OF_TURN, e->def.name, "job %s is parked for %s", e->def.name,
+                          other ? other->def.name : "another job");
+    else
+        ev = daemon_event(d, EVENT_OF_TURN, e->def.name, "job %s runs again", e->def.name);
+    event_word(ev, "change", fx->on ? "parked" : "resumed");
+    event_word(ev, "for", fx->on && other ? other->def.name : NULL);
+    daemon_history(d, ev);
+}
+
+static void perform(struct daemon *d, const struct turns_effect *fx)
+{
+    switch (fx->kind) {
+    case TURNS_FX_SEND: calls_tell(d->calls, &fx->peer, CALL_TURNS, fx->data, fx->len); break;
+    case TURNS_FX_PARK: queue_park(d, &fx->guest, fx->on); break;
+    case TURNS_FX_MIGRATE:
+        if (queue_migrate(d, &fx->guest, &fx->peer))
+            stayed(d, &fx->env);
+        break;
+    case TURNS_FX_LEAVE: envmove_take_turn(d, &fx->env, &fx->peer); break;
+    case TURNS_FX_NOTE: note(d, fx); break;
+    }
+}
+
+/* A host that has nothing to do with jobs spends no time on them. */
+static void take_list(struct daemon *d)
+{
+    struct queue *q = d->queue;
+    const struct turns_config c = configured(d);
+
+    turns_configure(q->core, &c);
+    if (!q->has_looked || turns_deadline(q->core) != VI_NEVER || queue_has_job_guests(d))
+        step(d, (struct turns_event){.kind = TURNS_EV_GUESTS});
+    else /* it may have become the representative */
+        step(d, (struct turns_event){.kind = TURNS_EV_TICK});
+    q->has_looked = true;
+    q->has_new_list = false;
+}
+
+void queue_turn(struct daemon *d, vi_time now)
+{
+    const struct turns_effect *fx;
+    if (!is_ready(d))
+        return;
+
+    if (d->queue->has_new_list && policy_own_load(d->policy)->total_kb)
+        take_list(d);
+    else if (turns_deadline(d->queue->core) <= now || !d->queue->has_looked)
+        step(d, (struct turns_event){.kind = TURNS_EV_TICK});
+
+    while ((fx = turns_effect(d->queue->core))) {
+        const struct turns_effect copy = *fx;
+
+        perform(d, &copy);
+    }
+}
+
+vi_time queue_deadline(const struct daemon *d)
+{
+    return is_ready(d) ? turns_deadline(d->queue->core) : VI_NEVER;
+}
+
+/* ---- what other folders ask ---- */
+
+void queue_verdict(struct daemon *d, const struct vi_id *env, struct turn_verdict *out)
+{
+    turns_verdict(d->queue->core, daemon_now(), env, out);
+}
+
+int queue_planned(const struct daemon *d, const struct vi_id *env, struct vi_id out[TURN_NODES])
+{
+    return turns_planned(d->queue->core, env, out);
+}
+
+struct turn_here queue_here(const struct daemon *d, const struct vi_id *env)
+{
+    return turns_here(d->queue->core, env);
+}

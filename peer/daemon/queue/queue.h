@@ -1,0 +1,37 @@
+/* Lets parallel jobs take turns. The core in policy/turns/ decides; this folder tells it about this
+ * host's guests, parks and migrates them as it says, and shows the queue. */
+#ifndef PEER_QUEUE_QUEUE_H
+#define PEER_QUEUE_QUEUE_H
+
+#include "peer/daemon/envmove/envmove.h"
+
+/* queue.c */
+/* forward: passes a call on to the representative. */
+int queue_open(struct daemon *d, rpc_forward *forward, char *why, size_t cap);
+void queue_turn(struct daemon *d, vi_time now);
+vi_time queue_deadline(const struct daemon *d);
+void queue_free(struct daemon *d);
+
+/* After each new list of guests. */
+void queue_guests_listed(struct daemon *d);
+/* At the source: a migration of this guest has ended, with err 0 if the guest has migrated. */
+void queue_moved(struct daemon *d, const struct vi_id *guest, int err);
+/* CALL_TURNS, which has no answer. */
+int queue_message(struct daemon *d, const struct vi_id *from, const uint8_t *data, size_t len);
+
+/* These are as in policy/turns/turns.h. */
+void queue_wish(struct daemon *d, const struct vi_id *env, const struct turn_request *r);
+void queue_verdict(struct daemon *d, const struct vi_id *env, struct turn_verdict *out);
+int queue_planned(const struct daemon *d, const struct vi_id *env, struct vi_id out[TURN_NODES]);
+struct turn_here queue_here(const struct daemon *d, const struct vi_id *env);
+
+/* nodes.c */
+/* Does the queue choose this guest's host, so that the policy must leave it where it is? */
+bool queue_places(struct daemon *d, const struct hv_guest *g, const struct env *e);
+
+/* rpc.c */
+/* For people, such as "other jobs have the CPUs". */
+const char *queue_why(enum turn_why why);
+void queue_do_list(struct daemon *d, struct rpc_call *call);
+
+#endif

@@ -1,0 +1,128 @@
+/* The method `queue`. Only the representative knows all jobs, so other hosts pass the call on. */
+#include "peer/daemon/queue/internal.h"
+
+#include "peer/base/text.h"
+
+const char *queue_why(enum turn_why why)
+{
+    static const char *const texts[TURN_WHYS] = {
+        [TURN_WHY_NONE] = "its place is being chosen",
+        [TURN_WHY_UNANSWERED] = "the domain's representative hasn't answered yet",
+        [TURN_WHY_JOBS] = "other jobs have the CPUs",
+        [TURN_WHY_GUESTS] = "too few CPUs are left by other guests, drains and absent hosts",
+        [TURN_WHY_MEMORY] = "the hosts with free CPUs lack memory",
+        [TURN_WHY_LIMITS] = "the other domain's limits are reached",
+        [TURN_WHY_TOO_MANY_CPUS] = "no allowed domain has so many CPUs for its nodes",
+        [TURN_WHY_TOO_MUCH_MEMORY] = "no allowed domain has so much memory for its nodes"};
+
+    return texts[why];
+}
+
+static void write_why(struct daemon *d, struct vi_writer *w, const struct turn_row *row)
+{
+    const struct env *other = envs_by_id(d, &row->parked_for);
+    char text[DAEMON_NAME + 40] = "";
+
+    if (other) {
+        put_text(w, "parked_for", other->def.name);
+        vi_text_add(text, sizeof text, "%s has its CPUs", other->def.name);
+    } else if (row->state == TURN_PARKED || row->state == TURN_WAITS) {
+        vi_text_add(text, sizeof text, "%s", queue_why(row->why));
+    }
+    put_text_if_any(w, "why", text);
+}
+
+static void write_job(struct daemon *d, struct vi_writer *w, const struct env *e,
+                      const struct turn_row *row)
+{
+    static const char *const states[TURN_STATES] = {[TURN_RUNS] = "running",
+                                                    [TURN_STARTS] = "starting",
+                                                    [TURN_MOVES] = "migrating",
+                                                    [TURN_PARKED] = "parked",
+                                                    [TURN_WAITS] = "waiting"};
+    const struct federation_domain *away = federation_find_key(d, &row->domain);
+
+    vi_open_map(w);
+    put_text(w, "name", e->def.name);
+    put_id(w, "id", &e->def.id);
+    put_text_if_any(w, "home_domain", envs_is_foreign(d, e) ? e->def.home : NULL);
+    put_text(w, "state", states[row->state]);
+    put_text(w, "domain", away ? away->trust.with.domain : d->me.cert.domain);
+
+    put_uint(w, "nodes", row->nodes);
+    put_uint(w, "vcpus", row->vcpus);
+    put_uint(w, "hosts", row->hosts);
+    put_uint(w, "run_time_s", e->migration.run_time_s);
+    put_uint(w, "used_s", row->used_s);
+    put_uint(w, "waited_s", row->waited_s);
+    if (row->until_s)
+        put_uint(w, "until_s", row->until_s);
+    write_why(d, w, row);
+    vi_close(w);
+}
+
+static void write_queue(struct daemon *d, struct rpc_call *call)
+{
+    struct vi_writer *w = rpc_begin_map(call);
+    struct turn_row row;
+
+    put_text(w, "representative", d->me.name);
+    put_bool(w, "complete", turns_knows_all(d->queue->core, daemon_now()));
+    put_array(w, "jobs");
+    for (unsigned pos = 0; turns_next_row(d->queue->core, &pos, &row);) {
+        const struct env *e = envs_by_id(d, &row.env);
+
+        if (e)
+            write_job(d, w, e, &row);
+    }
+    vi_close(w);
+    rpc_end(call);
+}
+
+static bool knows_a_job(struct daemon *d)
+{
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (e->migration.run_time_s)
+            return true;
+    return false;
+}
+
+/* The status page asks every few seconds, and most domains have no jobs. */
+static void answer_without_jobs(struct rpc_call *call)
+{
+    struct vi_writer *w = rpc_begin_map(call);
+
+    put_bool(w, "complete", true);
+    put_array_of(w, "jobs", 0);
+    rpc_end(call);
+}
+
+static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id *to)
+{
+    static const struct rpc_entry method = {"queue", queue_do_list, RPC_READ, "here"};
+    uint8_t params[16];
+    struct vi_writer w;
+
+    vi_writer_init(&w, params, sizeof params);
+    vi_write_map(&w, 1);
+    put_uint(&w, "here", 1);
+    d->queue->forward(d, call, to, &method, params, w.len);
+}
+
+void queue_do_list(struct daemon *d, struct rpc_call *call)
+{
+    const struct vi_id *representative = federation_representative(d);
+    uint64_t here = 0;
+    if (!rpc_param_uint(call, "here", 1, &here))
+        return;
+
+    if (!knows_a_job(d))
+        answer_without_jobs(call);
+    else if (federation_represents(d))
+        write_queue(d, call);
+    else if (representative && !here)
+        pass_on(d, call, representative);
+    else
+        rpc_error(call, VI_EAGAIN,
+                  "the domain is just electing a representative: try again in a few seconds");
+}
