@@ -285,7 +285,8 @@ static bool may_leave(void *arg, const struct vi_id *env)
 {
     struct may *m = arg;
     struct vi_id domain;
-    return !must_cool_down(m, env) && !envmove_lead_busy(m->s, env) && !envmove_has_turn(m->s, env) &&
+    return !must_cool_down(m, env) && !envmove_lead_busy(m->s, env) &&
+           !envmove_has_turn(m->s, env) &&
            m->s->cfg.hooks.domains(m->s->cfg.hooks.arg, env, 0, 0, &domain, 1) > 0;
 }
 

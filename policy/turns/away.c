@@ -1,17 +1,17 @@
 /* A job's dealings with other domains, at the representative that has it or is asked for it.
  *
  * All allowed domains are asked for a quote, and keep it up to date. The cheapest is then asked
- * firmly. If it still has such a place, it keeps that until the wish ends: new nodes are made there,
- * and running ones go there in an ordinary move of their environment. */
+ * firmly. If it still has such a place, it keeps that until the wish ends: new nodes are made
+ * there, and running ones go there in an ordinary move of their environment. */
 #include "policy/turns/internal.h"
 
 #include <math.h>
 #include <stdlib.h>
 
-#define QUOTES_WITHIN (4 * VI_SEC) /* a new environment takes a moment to become known there */
-#define LED_WITHIN    (3 * VI_SEC) /* from the end of a move until its hosts have reported that */
+#define QUOTES_WITHIN  (4 * VI_SEC) /* a new environment takes a moment to become known there */
+#define LED_WITHIN     (3 * VI_SEC) /* from the end of a move until its hosts have reported that */
 #define BARRED_PERIODS 60
-#define LAST_NODES 4
+#define LAST_NODES     4
 /* What any start or move in another domain takes longer, so that a job prefers to stay. */
 #define ABROAD_S TUNE(ABROAD_S, 3.0)
 
@@ -61,7 +61,7 @@ static struct turn_ask *ask_of(struct turn_away *a, const struct vi_id *domain, 
 {
     struct turn_ask *k;
 
-    EACH_ASK(a, k)
+    EACH_ASK (a, k)
         if (vi_id_equal(&k->domain, domain))
             return k;
     if (!may_add || a->n == ENVMOVE_DOMAINS)
@@ -85,12 +85,13 @@ static void list_domains(const struct turns *s, vi_time now, struct turn_job *j)
     const struct envmove_hooks *h = &s->cfg.hooks.domains;
     struct vi_id domain[ENVMOVE_DOMAINS];
     struct turn_ask *k;
-    unsigned n =
-        j->terms.stays_home ? 0 : h->domains(h->arg, &j->env, 0, -INFINITY, domain, ENVMOVE_DOMAINS);
+    unsigned n = j->terms.stays_home
+                     ? 0
+                     : h->domains(h->arg, &j->env, 0, -INFINITY, domain, ENVMOVE_DOMAINS);
 
     j->listed_at = now;
     if (j->away)
-        EACH_ASK(j->away, k)
+        EACH_ASK (j->away, k)
             k->is_allowed = false;
     for (unsigned i = 0; i < n && begin(now, j); i++)
         if ((k = ask_of(j->away, &domain[i], true)))
@@ -119,7 +120,7 @@ bool turn_away_ask(struct turns *s, vi_time now, struct turn_job *j)
     if (!j->away || !begin(now, j) || now >= j->away->since + QUOTES_WITHIN)
         return true;
 
-    EACH_ASK(j->away, k)
+    EACH_ASK (j->away, k)
         if (is_asked(now, j->away, k) && !has_answered(s, now, j->away, k)) {
             turn_decide_by(s->book, j->away->since + QUOTES_WITHIN);
             return false;
@@ -133,7 +134,8 @@ static bool is_link_busy(const struct turn_book *b, const struct vi_id *domain)
     for (unsigned i = 0; i < b->n_jobs; i++) {
         const struct turn_job *o = b->order[i];
 
-        if (o->shape.running && turn_away_is_chosen(o) && vi_id_equal(&o->away->chosen->domain, domain))
+        if (o->shape.running && turn_away_is_chosen(o) &&
+            vi_id_equal(&o->away->chosen->domain, domain))
             return true;
     }
     return false;
@@ -146,7 +148,7 @@ bool turn_away_choose(struct turns *s, vi_time now, struct turn_job *j, double c
     if (!a)
         return false;
 
-    EACH_ASK(a, k) {
+    EACH_ASK (a, k) {
         if (!is_asked(now, a, k) || !has_answered(s, now, a, k) || k->answer.is != ANSWER_QUOTE)
             continue;
 
@@ -246,10 +248,10 @@ bool turn_away_follow(struct turns *s, vi_time now, struct turn_job *j)
     }
 
     if (is_answered) {
-        j->answer = (struct turn_answer){.is = k->answer.is == ANSWER_NEVER ? ANSWER_WAITS
-                                                                            : k->answer.is,
-                                         .why = k->answer.why,
-                                         .domain = k->domain};
+        j->answer =
+            (struct turn_answer){.is = k->answer.is == ANSWER_NEVER ? ANSWER_WAITS : k->answer.is,
+                                 .why = k->answer.why,
+                                 .domain = k->domain};
         j->why = k->answer.why;
         j->until_s = k->until_s;
     }
@@ -273,7 +275,7 @@ bool turn_away_never_fits(const struct turn_job *j)
     const struct turn_ask *k;
 
     if (j->away)
-        EACH_ASK(j->away, k)
+        EACH_ASK (j->away, k)
             if (k->is_allowed && k->answer.is != ANSWER_NEVER)
                 return false;
     return true;
@@ -284,7 +286,7 @@ bool turn_away_is_over(const struct turn_job *j)
     const struct turn_ask *k;
 
     if (j->away)
-        EACH_ASK(j->away, k)
+        EACH_ASK (j->away, k)
             if (k->said != SAID_NOTHING)
                 return false;
     return true;
@@ -323,10 +325,9 @@ static struct turn_wish wish_of(const struct turn_job *j)
         a->request = (struct turn_request){TURN_WISH_MOVE, .nodes = j->shape.nodes,
                                            .vcpus = j->shape.node_vcpus, .kb = j->shape.node_kb};
 
-    return (struct turn_wish){a->request, .is_firm = a->chosen,
-                              .most_harm = a->chosen ? a->most_harm : 0,
-                              .is_taken = a->chosen && (a->left_at || j->wish.is_taken),
-                              .is_parked = j->is_parked};
+    return (struct turn_wish){
+        a->request, .is_firm = a->chosen, .most_harm = a->chosen ? a->most_harm : 0,
+        .is_taken = a->chosen && (a->left_at || j->wish.is_taken), .is_parked = j->is_parked};
 }
 
 static vi_time say(struct turns *s, vi_time now, struct turn_job *j, struct turn_ask *k)
@@ -357,7 +358,7 @@ vi_time turn_away_say(struct turns *s, vi_time now, struct turn_job *j)
     struct turn_ask *k;
 
     if (j->away)
-        EACH_ASK(j->away, k)
+        EACH_ASK (j->away, k)
             due = turn_sooner(due, say(s, now, j, k));
     return due;
 }

@@ -21,9 +21,8 @@ bool turns_knows_all(const struct turns *s, vi_time now)
 static void note_news(struct turn_book *b, vi_time when)
 {
     b->has_news = true;
-    b->decide_at = turn_sooner(b->decide_at, when > b->decided + DECISION_GAP
-                                                 ? when
-                                                 : b->decided + DECISION_GAP);
+    b->decide_at = turn_sooner(b->decide_at,
+                               when > b->decided + DECISION_GAP ? when : b->decided + DECISION_GAP);
 }
 
 /* ---- hosts ---- */

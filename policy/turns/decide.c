@@ -84,7 +84,7 @@ static void keep_planned_memory(const struct turn_job *j)
 {
     const struct turn_spot *x;
 
-    EACH_SPOT(j, x)
+    EACH_SPOT (j, x)
         x->host->free_kb -= (int64_t)(vi_excess(x->part.gets, x->is.running) * j->shape.node_kb);
 }
 
@@ -96,7 +96,7 @@ static void count_what_jobs_have(struct turn_book *b)
         struct turn_job *j = b->order[i];
 
         keep_planned_memory(j);
-        EACH_SPOT(j, x) {
+        EACH_SPOT (j, x) {
             x->host->free_kb -= (int64_t)x->is.kb;
             x->host->behind += j->has_turn ? (int)x->is.vcpus : 0;
         }
@@ -120,7 +120,7 @@ static void claim(struct decision *d, bool is_newcomer)
     j->has_turn = true;
     j->why = TURN_WHY_NONE;
     j->until_s = turn_left_s(j);
-    EACH_SPOT(j, x) {
+    EACH_SPOT (j, x) {
         if (!claim_at(j, x))
             continue;
         x->host->ahead += claim_at(j, x);
@@ -148,7 +148,7 @@ static bool has_its_cpus(struct turn_job *j)
     bool has_all = true;
 
     j->until_s = 0;
-    EACH_SPOT(j, x) {
+    EACH_SPOT (j, x) {
         if (is_left_to(j, x, j->has_turn))
             continue;
         if (has_all || x->host->busy_s > j->until_s) {
@@ -166,7 +166,7 @@ static void wait_in_place(struct turn_job *j)
 
     j->has_turn = false;
     j->why = TURN_WHY_JOBS;
-    EACH_SPOT(j, x)
+    EACH_SPOT (j, x)
         if (!is_left_to(j, x, false))
             x->host->busy_s = j->until_s + turn_left_s(j);
 }
@@ -233,7 +233,7 @@ static double staying_cost(const struct decision *d, double wait_s)
     const struct turn_spot *x;
     double crowding = 1;
 
-    EACH_SPOT(j, x) {
+    EACH_SPOT (j, x) {
         if (!x->is.running)
             continue;
         if (!q.speed || x->host->is.speed < q.speed)
@@ -426,7 +426,7 @@ static void consider(struct decision *d)
     struct turn_job *j = d->j;
     const struct turn_spot *x;
 
-    EACH_SPOT(j, x)
+    EACH_SPOT (j, x)
         x->host->behind -= j->has_turn ? (int)x->is.vcpus : 0;
 
     j->why = TURN_WHY_NONE;
@@ -462,7 +462,7 @@ static void run(struct turn_job *j)
     const struct turn_spot *x;
 
     j->is_parked = false;
-    EACH_SPOT(j, x)
+    EACH_SPOT (j, x)
         if (x->is.running) {
             x->host->ahead += (int)x->is.vcpus;
             x->host->last = j;
@@ -474,7 +474,7 @@ static void run_if_cpus_are_unused(struct turn_job *j)
     const struct turn_spot *x;
 
     j->is_parked = j->is_planned && j->wish.is_parked; /* its other nodes are parked abroad */
-    EACH_SPOT(j, x)
+    EACH_SPOT (j, x)
         if (!is_left_to(j, x, false)) {
             j->is_parked = true;
             j->parked_for = x->host->last->env;

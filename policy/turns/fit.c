@@ -63,7 +63,7 @@ static unsigned count_seats(const struct turn_book *b, const struct turn_job *j,
     const struct turn_host *h;
     unsigned n = 0;
 
-    EACH_HOST(b, h)
+    EACH_HOST (b, h)
         n += seats(j, h);
     return n;
 }
@@ -109,7 +109,7 @@ static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j, 
         unsigned n = 0;
 
         next = 0;
-        EACH_HOST(b, h)
+        EACH_HOST (b, h)
             if (is_as_fast(h, speed))
                 n += seats(j, h);
             else if (h->is.speed > next)
@@ -126,12 +126,12 @@ static void pack(struct turn_book *b, const struct turn_job *j, seats_fn *seats)
     uint32_t speed = best_speed(b, j, seats);
     struct turn_host *h;
 
-    EACH_HOST(b, h)
+    EACH_HOST (b, h)
         h->picks = 0;
     for (unsigned left = j->shape.nodes; left > 0;) {
         struct turn_host *best = NULL;
 
-        EACH_HOST(b, h)
+        EACH_HOST (b, h)
             if (!h->picks && is_as_fast(h, speed) && seats(j, h) &&
                 (!best || is_better(j, seats, left, h, best)))
                 best = h;
@@ -158,7 +158,7 @@ static struct turn_quote quote_of(struct turn_book *b, unsigned position)
     struct turn_quote q = {0};
     struct turn_host *h;
 
-    EACH_HOST(b, h) {
+    EACH_HOST (b, h) {
         h->lacking = h->picks ? (int)(h->picks * j->shape.node_vcpus) - free_cpus(j, h) : 0;
         q.hosts += h->picks > 0;
         if (h->picks && (!q.speed || h->is.speed < q.speed))
@@ -188,7 +188,7 @@ static void begin_quote(struct turn_book *b, const struct turn_job *j)
 {
     struct turn_host *h;
 
-    EACH_HOST(b, h) {
+    EACH_HOST (b, h) {
         h->released = 0;
         h->own = h->picks = 0;
     }
@@ -219,7 +219,7 @@ static bool lacks_cpus(struct turn_book *b, const struct turn_job *j)
 
     if (*most < 0 || *most >= (int)j->shape.nodes) {
         *most = 0;
-        EACH_HOST(b, h)
+        EACH_HOST (b, h)
             if (h->is.takes_nodes && (int)h->is.cpus > h->ahead)
                 *most += ((int)h->is.cpus - h->ahead) / (int)j->shape.node_vcpus;
     }
@@ -231,7 +231,7 @@ static enum turn_why why_not(const struct turn_book *b, const struct turn_job *j
     const struct turn_host *h;
     unsigned beside_jobs = 0, alone = 0;
 
-    EACH_HOST(b, h) {
+    EACH_HOST (b, h) {
         if (!h->is.takes_nodes)
             continue;
         beside_jobs += h->closed_s > 0 ? 0 : seats_in(j, turn_cpus_for(j, h) - h->ahead, UINT_MAX);
@@ -282,7 +282,8 @@ bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
             *out = q;
             best_last = last;
         }
-    } while (tried < CANDIDATES && !(tried && turn_cost(b, j, out, 0) <= turn_cost(b, j, &ideal, 0)) &&
+    } while (tried < CANDIDATES &&
+             !(tried && turn_cost(b, j, out, 0) <= turn_cost(b, j, &ideal, 0)) &&
              gain_seats(b, position, &last, &seats));
     VI_ASSERT(tried);
 
@@ -339,7 +340,7 @@ enum turn_why turn_never_fits(const struct turn_book *b, const struct turn_job *
     const struct turn_host *h;
     unsigned by_cpus = 0, by_both = 0;
 
-    EACH_HOST(b, h) {
+    EACH_HOST (b, h) {
         if (!h->is.all_kb)
             continue;
         by_cpus += seats_in(j, (int)h->most_cpus, UINT_MAX);

@@ -10,7 +10,13 @@
 #define TURN_ANY_HARM 1000 /* more than parking all jobs does */
 
 #include <stdlib.h> /*TUNE*/
-#define TUNE(name, usual) __extension__({static double v_ = -1e9; if (v_ <= -1e9) v_ = getenv("T_" #name) ? atof(getenv("T_" #name)) : (usual); v_; }) /*TUNE*/
+#define TUNE(name, usual)                                                                          \
+    __extension__({                                                                                \
+        static double v_ = -1e9;                                                                   \
+        if (v_ <= -1e9)                                                                            \
+            v_ = getenv("T_" #name) ? atof(getenv("T_" #name)) : (usual);                          \
+        v_;                                                                                        \
+    }) /*TUNE*/
 static inline vi_time turn_sooner(vi_time a, vi_time b)
 {
     return a < b ? a : b;
@@ -97,7 +103,7 @@ struct turn_ask {
 };
 
 struct turn_away {
-    vi_time since;   /* it has wanted quotes; 0: it wants none */
+    vi_time since; /* it has wanted quotes; 0: it wants none */
     struct turn_request request;
     struct turn_ask *chosen;
     vi_time chosen_at;
@@ -132,7 +138,7 @@ struct turn_job {
     struct turn_wish wish;
     struct vi_id asker; /* that one's domain; zero: this one */
     struct turn_answer answer;
-    vi_time wished_at; /* since when; after the wish, when it has ended */
+    vi_time wished_at;   /* since when; after the wish, when it has ended */
     enum turn_why never; /* why it can't fit this domain, as of `judged_at` */
     vi_time judged_at;
 

@@ -15,7 +15,7 @@
 #define DEAF_FOR      VI_MIN
 /* The report of the last node may come later than the end of the wish. */
 #define PLAN_LINGERS (2 * VI_SEC)
-#define STALLED      (2 * VI_MIN) /* without an arrival, beside ten times a node's copy */
+#define STALLED      (2 * VI_MIN)  /* without an arrival, beside ten times a node's copy */
 #define LOST_FOR     (10 * VI_MIN) /* then the job is taken to do without that host */
 #define REST_PERIODS ((int)TUNE(REST_PERIODS, 6)) /* between two moves, doubled by each failure */
 #define REST_MOST    VI_HOUR
@@ -270,7 +270,8 @@ void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double pa
 /* ---- what it says ---- */
 
 /* The nodes that leave their hosts are paired with the free seats, both in the spots' order. */
-static const struct turn_spot *destination_of(const struct turn_job *j, const struct turn_spot *from)
+static const struct turn_spot *destination_of(const struct turn_job *j,
+                                              const struct turn_spot *from)
 {
     uint64_t number = vi_excess(from->part.had, nodes_at(from));
 

@@ -21,8 +21,8 @@
 #define TURN_MESSAGE_MAX  1000
 #define TURN_RUN_TIME_MAX (365 * 24 * 3600) /* seconds */
 
-/* The cap of a parked guest, in percent of one CPU. It answers its network with that, and ranks that
- * spin beside it hardly notice. */
+/* The cap of a parked guest, in percent of one CPU. It answers its network with that, and ranks
+ * that spin beside it hardly notice. */
 static inline uint32_t turn_cap(unsigned vcpus)
 {
     return (vcpus + 7) / 8;
@@ -123,8 +123,8 @@ struct turns_event {
 };
 
 enum turns_effect_kind {
-    TURNS_FX_SEND,    /* `data` to `peer` */
-    TURNS_FX_PARK,    /* cap `guest` (on), or lift that cap; it is repeated until `guests` shows it */
+    TURNS_FX_SEND, /* `data` to `peer` */
+    TURNS_FX_PARK, /* cap `guest` (on), or lift that cap; it is repeated until `guests` shows it */
     TURNS_FX_MIGRATE, /* `guest` of `env` to `peer`, even if it is stopped */
     TURNS_FX_LEAVE,   /* begin the move of `env` to the domain `peer` */
     TURNS_FX_NOTE     /* for people: `env` is parked here for the job `peer` (on), or runs again */

@@ -19,7 +19,8 @@ struct turn_times turn_times_of(const struct turn_job *j)
 static enum turn_state state_of(const struct turn_job *j)
 {
     bool is_placed = j->is_planned || j->answer.is >= ANSWER_PLACING;
-    bool migrates = j->is_planned && (!turn_job_is_wished(j) || j->wish.request.kind == TURN_WISH_MOVE);
+    bool migrates =
+        j->is_planned && (!turn_job_is_wished(j) || j->wish.request.kind == TURN_WISH_MOVE);
 
     if (migrates || turn_away_is_leaving(j))
         return TURN_MOVES;
@@ -133,9 +134,8 @@ const char *turns_broken(const struct turns *s)
         for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
             add_use(&running[x->host - b->host], runs && x->is.running ? x->is.vcpus : 0);
             add_use(&obedient[x->host - b->host], runs && obeys && x->is.running ? x->is.vcpus : 0);
-            add_use(&planned[x->host - b->host], x->part.gets > x->part.had
-                                                     ? x->part.gets * j->shape.node_vcpus
-                                                     : 0);
+            add_use(&planned[x->host - b->host],
+                    x->part.gets > x->part.had ? x->part.gets * j->shape.node_vcpus : 0);
         }
     }
 

@@ -77,8 +77,9 @@ static bool read_case(const char *path, struct pr_case *c)
 static void play(const struct options *o, struct pr_case *c)
 {
     for (unsigned sys = 0; sys < PW_SYSTEMS; sys++) {
-        unsigned seeds =
-            sys == PW_VIOLIN_20S || sys == PW_VIOLIN || sys == PW_TURNS ? o->seeds : 1; /* no chance in others */
+        unsigned seeds = sys == PW_VIOLIN_20S || sys == PW_VIOLIN || sys == PW_TURNS
+                             ? o->seeds
+                             : 1; /* no chance in others */
 
         for (unsigned k = 0; o->play[sys] && k < seeds; k++) {
             c->run[sys][k] = policy_run(&c->s, (enum pw_system)sys, o->first + k);

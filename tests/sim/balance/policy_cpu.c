@@ -15,7 +15,8 @@
 
 /* Ranks that spin lose more than their share, because each step waits for one that isn't running.
  * Both figures are of a simulation of credit2: what a step loses on a host with more busy vCPUs
- * than CPUs, and how a parked guest's CPU time is magnified, by the root of the steps per second. */
+ * than CPUs, and how a parked guest's CPU time is magnified, by the root of the steps per second.
+ */
 #define SHARED_BELOW  0.95
 #define SHARED_STEP_S 0.7e-3
 #define PARKED_GROWTH 0.16
@@ -77,8 +78,7 @@ static double divide(struct pw_world *w, unsigned host)
     for (unsigned k = 0; k < n; k++) {
         struct pw_guest *g = &w->guest[h->guest[k]];
         /* what it could have: its siblings are told this, not what it takes */
-        double could =
-            fmin(most_of(w, h->guest[k]), fmax(out[k], capacity - (used - out[k])));
+        double could = fmin(most_of(w, h->guest[k]), fmax(out[k], capacity - (used - out[k])));
 
         if (g->stalled || !gets_cpu(w, h->guest[k]))
             could = 0;

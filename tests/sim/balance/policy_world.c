@@ -271,8 +271,7 @@ static void settle_streams(struct pw_world *w)
             g->pause_left -=
                 (vi_time)fmin((double)g->pause_left, fmax(0, span - sent / g->rate_kbps) * 1e6);
         else if (!g->stalled)
-            g->dirtied_kb =
-                fmin((double)g->kb, g->dirtied_kb + dirty_kbps(w, w->moving[k]) * span);
+            g->dirtied_kb = fmin((double)g->kb, g->dirtied_kb + dirty_kbps(w, w->moving[k]) * span);
     }
 }
 

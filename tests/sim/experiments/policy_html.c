@@ -16,12 +16,19 @@
 
 static const char *const colours[] = {"#0072b2", "#e69f00", "#009e73", "#cc79a7",
                                       "#56b4e9", "#d55e00", "#8a7d00", "#7f7f7f"};
-static const char *const shades[PW_SYSTEMS] = {"#9a9a9a", "#c9a227", "#2a7f62", "#3d6fb6",
-                                               "#8a5aa8", "#1b5e9e", "#b5651d", "#d9822b", "#a33b20"};
+static const char *const shades[PW_SYSTEMS] = {"#9a9a9a", "#c9a227", "#2a7f62",
+                                               "#3d6fb6", "#8a5aa8", "#1b5e9e",
+                                               "#b5651d", "#d9822b", "#a33b20"};
 static const char *const headings[PW_SYSTEMS] = {
-    "without adaptation", "reference (central, sees everything at once)",
-    "violin, a guest that moves stalls 20 s", "violin, stall modelled (size, dirty rate, 1 Gb/s)",
-    "planner (central, of whole jobs)", "violin, jobs take turns", "a batch queue for each domain", "one batch queue", "one batch queue, shortest first"};
+    "without adaptation",
+    "reference (central, sees everything at once)",
+    "violin, a guest that moves stalls 20 s",
+    "violin, stall modelled (size, dirty rate, 1 Gb/s)",
+    "planner (central, of whole jobs)",
+    "violin, jobs take turns",
+    "a batch queue for each domain",
+    "one batch queue",
+    "one batch queue, shortest first"};
 
 static const char *colour_of(unsigned env)
 {

@@ -1,5 +1,5 @@
-/* Batch queues. A job gets CPUs of its own in one domain, on the fastest and fewest hosts, and keeps
- * them until it ends. None is killed for overrunning its `run-time`.
+/* Batch queues. A job gets CPUs of its own in one domain, on the fastest and fewest hosts, and
+ * keeps them until it ends. None is killed for overrunning its `run-time`.
  *
  * Later jobs may pass the first one that waits unless they would delay it, by their run times: EASY
  * backfill (Lifka, "The ANL/IBM SP scheduling system", 1995). The queue knows all hosts, their

@@ -6,8 +6,9 @@
 
 #include "tests/sim/peers/violin.h"
 
-const char *const pw_system_names[PW_SYSTEMS] = {"static", "reference", "violin-20s",
-                                                 "violin-modelled", "planner", "violin-turns", "queue-site", "queue-all", "queue-shortest"};
+const char *const pw_system_names[PW_SYSTEMS] = {"static",          "reference", "violin-20s",
+                                                 "violin-modelled", "planner",   "violin-turns",
+                                                 "queue-site",      "queue-all", "queue-shortest"};
 
 static bool say;
 
@@ -40,7 +41,8 @@ static void play_violin(struct pw_run *r)
 struct pw_run *policy_run(const struct pw_scenario *s, enum pw_system system, uint64_t seed)
 {
     struct pw_run *r = zeroed(1, sizeof *r);
-    bool places = system >= PW_TURNS || (s->systems_place && system != PW_STATIC && system != PW_REFERENCE);
+    bool places =
+        system >= PW_TURNS || (s->systems_place && system != PW_STATIC && system != PW_REFERENCE);
 
     r->system = system;
     r->seed = seed;

@@ -5,14 +5,14 @@
 #include "tests/sim/balance/policy_world.h"
 
 enum pw_system {
-    PW_STATIC,     /* nothing ever moves */
-    PW_REFERENCE,  /* a central view of everything, at once: policy_reference.c */
-    PW_VIOLIN_20S, /* whole peers (violin.h); a guest that moves stalls for PW_STALL */
-    PW_VIOLIN,     /* … stalls as its memory, its dirty rate and the link make it */
-    PW_PLANNER,    /* a central planner of whole jobs: policy_planner.c */
-    PW_TURNS,      /* as PW_VIOLIN, and environments with a `run-time` take turns */
-    PW_QUEUE_SITE, /* a batch queue in each domain: policy_queue.c */
-    PW_QUEUE_ALL,  /* one for all domains */
+    PW_STATIC,         /* nothing ever moves */
+    PW_REFERENCE,      /* a central view of everything, at once: policy_reference.c */
+    PW_VIOLIN_20S,     /* whole peers (violin.h); a guest that moves stalls for PW_STALL */
+    PW_VIOLIN,         /* … stalls as its memory, its dirty rate and the link make it */
+    PW_PLANNER,        /* a central planner of whole jobs: policy_planner.c */
+    PW_TURNS,          /* as PW_VIOLIN, and environments with a `run-time` take turns */
+    PW_QUEUE_SITE,     /* a batch queue in each domain: policy_queue.c */
+    PW_QUEUE_ALL,      /* one for all domains */
     PW_QUEUE_SHORTEST, /* the same, with the shortest `run-time` first */
     PW_SYSTEMS
 };

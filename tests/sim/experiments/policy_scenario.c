@@ -170,8 +170,9 @@ static void of_env(struct words *w, struct pw_env *e)
         words_need(w, "each");
         words_need(w, "host");
     } else {
-        words_fail(w, "size, start, run-time, memory, maximum, used, dirty, vcpus, data, priority, spins, "
-                      "syncs, exchange, anywhere or on each host");
+        words_fail(
+            w, "size, start, run-time, memory, maximum, used, dirty, vcpus, data, priority, spins, "
+               "syncs, exchange, anywhere or on each host");
     }
 }
 

@@ -27,10 +27,10 @@ struct vn_host {
     uint64_t published;   /* hash of the environments that it said it takes part in */
     struct policy *policy;
     struct calls *calls;
-    struct turns *turns; /* NULL unless jobs take turns */
-    bool guests_changed; /* since that was told of them */
+    struct turns *turns;          /* NULL unless jobs take turns */
+    bool guests_changed;          /* since that was told of them */
     unsigned *waiting, n_waiting; /* environments that were ordered here, and wait for their turn */
-    uint64_t leased_kb;  /* at the latest evaluation */
+    uint64_t leased_kb;           /* at the latest evaluation */
     uint32_t *session_s; /* when its session with each host of the domain began; 0: never */
     struct vn_probing {  /* questions of the policy under way */
         bool used;

@@ -180,8 +180,8 @@ static uint64_t promised_to_new(const struct vn_host *h)
 
     for (unsigned e = 0; idle_kb && e < w->s->n_envs; e++) {
         const struct pw_env *d = &w->s->env[e];
-        if (w->env[e].state == PW_WAITS && !vn_takes_turns(h->v, e) && d->start <= w->now && d->domain == h->m.domain &&
-            d->kb <= pw_free_kb(w, h->m.n) + idle_kb)
+        if (w->env[e].state == PW_WAITS && !vn_takes_turns(h->v, e) && d->start <= w->now &&
+            d->domain == h->m.domain && d->kb <= pw_free_kb(w, h->m.n) + idle_kb)
             return d->kb;
     }
     return 0;

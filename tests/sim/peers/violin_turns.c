@@ -37,18 +37,17 @@ static unsigned guests(void *arg, bool with_stopped, const struct turn_guest **o
         if (c->incoming || c->is == COPY_SUSPENDED || g->host != h->m.n || n == POLICY_GUESTS)
             continue;
 
-        all[n++] = (struct turn_guest){
-            .uuid = uuid,
-            .env = h->v->env_id[g->env],
-            .is_of_job = e->run_time > 0,
-            .is_parked = g->cap > 0,
-            .is_migrating =
-                handover_sends(h->sim->handovers, &uuid) || envmove_holds(h->sim->moves, &uuid),
-            .is_movable = true,
-            .is_new = w->now - w->env[g->env].created < NEW_FOR,
-            .vcpus = e->vcpus,
-            .kb = g->kb,
-            .disk_kb = e->disk_kb};
+        all[n++] = (struct turn_guest){.uuid = uuid,
+                                       .env = h->v->env_id[g->env],
+                                       .is_of_job = e->run_time > 0,
+                                       .is_parked = g->cap > 0,
+                                       .is_migrating = handover_sends(h->sim->handovers, &uuid) ||
+                                                       envmove_holds(h->sim->moves, &uuid),
+                                       .is_movable = true,
+                                       .is_new = w->now - w->env[g->env].created < NEW_FOR,
+                                       .vcpus = e->vcpus,
+                                       .kb = g->kb,
+                                       .disk_kb = e->disk_kb};
     }
     *out = all;
     return n;
@@ -98,7 +97,8 @@ static struct vn_host *ordered_at(struct violin *v, unsigned env)
 static void wish(struct vn_host *h, unsigned env, enum turn_wish_kind kind)
 {
     const struct pw_env *e = &h->v->pw->s->env[env];
-    const struct turn_request r = {kind, .waited_s = (uint32_t)((h->v->pw->now - e->start) / VI_SEC),
+    const struct turn_request r = {kind,
+                                   .waited_s = (uint32_t)((h->v->pw->now - e->start) / VI_SEC),
                                    .nodes = e->guests, .vcpus = e->vcpus, .kb = e->kb};
 
     turns_step(h->turns, vn_now(h),
