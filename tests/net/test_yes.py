@@ -24,7 +24,7 @@ PROMPT, END_OF_INPUT = b"[y/N] ", b"\x04"
 
 HARMLESS = {
     "It only shows something.": """
-        status, guests, doctor, members, reachability, top, explain, todo, plan, history, usage, events, monitor,
+        status, guests, doctor, members, reachability, top, queue, explain, todo, plan, history, usage, events, monitor,
         trace, web, help, cert, revocations, domains, owners, config check, config print, operation list,
         operation wait, handover list, guest list, guest show, guest file, guest snapshots, guest console,
         guest screen, env list, env show, env jobs, env moves, env protection, env replicas, env snapshots,

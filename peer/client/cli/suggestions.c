@@ -52,6 +52,8 @@ static const struct {
                 {"log", "events", ""},
                 {"logs", "events", ""},
                 {"dmesg", "events", ""},
+                {"squeue", "queue", ""},
+                {"jobs", "queue", ""},
                 {"why", "explain", ""},
                 {"token", "invite", ""},
                 {"version", "status", ""}};
