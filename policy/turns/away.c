@@ -270,15 +270,15 @@ bool turn_away_is_leaving(const struct turn_job *j)
     return j->away && j->away->left_at;
 }
 
-bool turn_away_never_fits(const struct turn_job *j)
+enum turn_why turn_away_why(const struct turn_job *j)
 {
     const struct turn_ask *k;
 
     if (j->away)
         EACH_ASK (j->away, k)
             if (k->is_allowed && k->answer.is != ANSWER_NEVER)
-                return false;
-    return true;
+                return k->answer.why ? k->answer.why : TURN_WHY_UNANSWERED;
+    return TURN_WHY_NONE;
 }
 
 bool turn_away_is_over(const struct turn_job *j)
@@ -327,7 +327,9 @@ static struct turn_wish wish_of(const struct turn_job *j)
 
     return (struct turn_wish){
         a->request, .is_firm = a->chosen, .most_harm = a->chosen ? a->most_harm : 0,
-        .is_taken = a->chosen && (a->left_at || j->wish.is_taken), .is_parked = j->is_parked};
+        .is_taken =
+            a->chosen && (a->request.kind == TURN_WISH_MOVE ? a->left_at > 0 : j->wish.is_taken),
+        .is_parked = j->is_parked};
 }
 
 static vi_time say(struct turns *s, vi_time now, struct turn_job *j, struct turn_ask *k)

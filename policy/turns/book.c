@@ -97,12 +97,13 @@ static void take_room(struct turns *s, vi_time now, const struct vi_id *from,
                       const struct turn_msg *m)
 {
     struct turn_host *h = host_of(s->book, from, TURN_HOSTS);
+    bool was_silent = h && !turn_line_is_up(s, now, &h->line);
     enum turn_news news = h ? turn_line_hear(&h->line, now, from, m) : TURN_OUTDATED;
     if (news == TURN_OUTDATED)
         return;
 
     set_room(h, now, m->room);
-    if (news == TURN_NEWS)
+    if (news == TURN_NEWS || was_silent)
         note_news(s->book, now + ENDING_TAKES);
     (void)turn_line_say(s, now, &h->line, TURN_SERVER, from,
                         &(struct turn_msg){.kind = TURN_MSG_ORDER});
@@ -285,7 +286,8 @@ static enum turn_news take_wish(struct turns *s, vi_time now, struct turn_job *j
     if (news != TURN_NEWS)
         return news;
 
-    struct turn_wish w = m->wish;
+    /* One that has ended must not look firm or taken to later decisions. */
+    struct turn_wish w = r->kind == TURN_WISH_NONE ? (struct turn_wish){.request = *r} : m->wish;
     if (domain) /* it isn't passed on a second time */
         w.request.domain = (struct vi_id){0};
     j->asker = domain ? *domain : (struct vi_id){0};

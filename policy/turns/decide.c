@@ -346,11 +346,11 @@ static void place_for_asker(struct decision *d)
     struct turn_job *j = d->j;
     bool starts = j->wish.request.kind == TURN_WISH_START;
     struct turn_quote q;
+    if (!j->is.at_home && exceeds_limits(d->b, j))
+        return;
 
     if (!(starts ? fit_stopped_nodes(d, &q) : turn_fit(d->b, d->position, &q)))
         answer(j, ANSWER_WAITS);
-    else if (!j->is.at_home && exceeds_limits(d->b, j))
-        return;
     else if (j->wish.is_firm && q.harm <= j->wish.most_harm + HARM_ROUNDED)
         take_picks(d);
     else
@@ -385,8 +385,8 @@ static void go_on_waiting(struct decision *d)
         j->judged_at = d->now;
     }
     if (j->never)
-        j->why = j->never;
-    answer(j, j->never && turn_away_never_fits(j) ? ANSWER_NEVER : ANSWER_WAITS);
+        j->why = turn_away_why(j) ? turn_away_why(j) : j->never;
+    answer(j, j->never && !turn_away_why(j) ? ANSWER_NEVER : ANSWER_WAITS);
 
     bool waits_for_jobs = isfinite(d->first_end_s) && !j->never && j->why != TURN_WHY_GUESTS;
     j->until_s = waits_for_jobs ? fmax(d->first_end_s, d->cpu_s / fmax(d->b->cpus, 1)) : 0;

@@ -46,6 +46,7 @@ struct turn_asking {
     struct turn_line line;
     struct turn_wish wish;
     vi_time renewed;
+    bool has_fitted; /* so it isn't refused because a host is away for a while */
     struct turn_answer answer;
     struct turn_place place;
     uint32_t until_s;
@@ -313,7 +314,8 @@ void turn_away_bind(vi_time now, struct turn_job *j, const struct vi_id *domain)
 void turn_away_end(const struct turns *s, vi_time now, struct turn_job *j, bool is_refused);
 /* Goes on with the chosen domain. False: there is none, or no longer. */
 bool turn_away_follow(struct turns *s, vi_time now, struct turn_job *j);
-bool turn_away_never_fits(const struct turn_job *j);
+/* Why it waits for another domain. TURN_WHY_NONE: none could ever take it. */
+enum turn_why turn_away_why(const struct turn_job *j);
 bool turn_away_is_chosen(const struct turn_job *j);
 bool turn_away_is_leaving(const struct turn_job *j);
 bool turn_away_is_over(const struct turn_job *j);

@@ -176,11 +176,13 @@ static uint64_t digest_of(struct turn_msg *m)
 /* Repetitions get rarer the longer the other side is silent. */
 static vi_time next_due(const struct turns *s, const struct turn_line *l, enum turn_side side)
 {
-    vi_time unheard_for = l->sent_at - l->stamp;
+    bool is_unanswered = side == TURN_CLIENT && l->heard_at < l->sent_at;
+    if (turn_line_is_acked(l) && !is_unanswered)
+        return side == TURN_CLIENT ? l->sent_at + s->cfg.period : VI_NEVER;
 
-    if (!turn_line_is_acked(l))
-        return l->sent_at + turn_sooner(REPEAT_LEAST + unheard_for / 2, s->cfg.period);
-    return side == TURN_CLIENT ? l->sent_at + s->cfg.period : VI_NEVER;
+    vi_time due_since = turn_line_is_acked(l) ? l->heard_at + s->cfg.period : l->stamp;
+    vi_time overdue = l->sent_at > due_since ? l->sent_at - due_since : 0;
+    return l->sent_at + turn_sooner(REPEAT_LEAST + overdue / 4, s->cfg.period);
 }
 
 vi_time turn_line_say(struct turns *s, vi_time now, struct turn_line *l, enum turn_side side,

@@ -5,6 +5,8 @@
 #define ASKINGS_MAX 1024
 /* A representative may not have the summaries of hosts that have just come. */
 #define NEVER_AFTER (2 * VI_SEC)
+/* A wish that is older when this core first hears of it has outlived a restart. */
+#define FRESH_S 60
 
 static struct turn_asking *asking_of(const struct turns *s, const struct vi_id *env)
 {
@@ -47,9 +49,18 @@ void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
     if (!is_new)
         return;
 
+    if (a->wish.request.kind == TURN_WISH_NONE)
+        a->has_fitted = r->waited_s > FRESH_S;
     a->wish = (struct turn_wish){*r, .is_firm = true, .most_harm = TURN_ANY_HARM};
     a->answer = (struct turn_answer){0};
     say(s, now, a);
+}
+
+static bool says_it_fits(const struct turn_answer *a)
+{
+    bool is_for_now = a->why >= TURN_WHY_JOBS && a->why <= TURN_WHY_LIMITS;
+
+    return a->is >= ANSWER_PLACING || (a->is == ANSWER_WAITS && is_for_now);
 }
 
 void turn_wish_answered(struct turns *s, vi_time now, const struct turn_msg *m)
@@ -58,10 +69,12 @@ void turn_wish_answered(struct turns *s, vi_time now, const struct turn_msg *m)
     if (!a || turn_line_hear(&a->line, now, &s->rep, m) == TURN_OUTDATED)
         return;
 
-    if (!a->wish.is_taken && m->answer.attempt == a->wish.request.attempt) {
+    bool is_open = a->wish.request.kind != TURN_WISH_NONE && !a->wish.is_taken;
+    if (is_open && m->answer.attempt == a->wish.request.attempt) {
         a->answer = m->answer;
         a->place = m->place;
         a->until_s = m->times.until_s;
+        a->has_fitted |= says_it_fits(&m->answer);
         a->wish.is_taken = m->answer.is == ANSWER_PLACED;
         if (a->wish.is_taken) /* so the next representative knows whom to keep asking */
             a->wish.request.domain = m->answer.domain;
@@ -93,7 +106,7 @@ void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *env,
     if (a && a->wish.is_taken) {
         *out = (struct turn_verdict){TURN_HAS_COME, .domain = a->answer.domain, .place = a->place};
     } else if (a && a->answer.is != ANSWER_UNKNOWN && turn_line_is_up(s, now, &a->line)) {
-        if (a->answer.is == ANSWER_NEVER && now - a->line.stamp >= NEVER_AFTER)
+        if (a->answer.is == ANSWER_NEVER && !a->has_fitted && now - a->line.stamp >= NEVER_AFTER)
             out->is = TURN_NEVER_FITS;
         out->why = a->answer.why;
         out->until_s = a->until_s;
