@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""demo.py: the main job before your eyes, on four simulated hosts with four real peers.
+"""demo.py: the main job before your eyes. Three parallel jobs overload a site, once with Violin and once without.
 
-Each host is a network namespace that runs the real program; guests are namespaces on the hosts'
-real TAPs and bridges. Only the hypervisor below is simulated. This script sets the guests' load, and
-the peers decide everything else. KEEP=1 leaves it running."""
+Each host is a network namespace that runs the real program; guests are namespaces on the hosts' real TAPs and bridges.
+Only the hypervisor below is simulated. This script orders the jobs and sets their load, and the peers decide
+everything else. KEEP=1 leaves the hosts running."""
+import concurrent.futures
 import contextlib
 import json
+import math
 import os
 import pathlib
 import signal
@@ -16,31 +18,32 @@ import threading
 import time
 
 import logins
+from demo_jobs import SHARED_CELL, TICK, VCPUS, Job, Site
 from lab import ROOT, Host, Lab, wait_for
-from timeline import timeline_svg
 
 OUT = pathlib.Path(ROOT, "build", "demo")
 TRAFFIC = OUT / "traffic.json"
 LOGIN = OUT / "login"
 PAGE_PORT = 7412
 COLOUR = sys.stdout.isatty() and not os.environ.get("NO_COLOR")
-BOLD, FAINT, RED, GREEN, BLUE, CYAN = 1, 2, 31, 32, 34, 36
-SHOWN = {"balloon": GREEN, "moving": BLUE, "moved": BLUE, "failed": RED}
+BOLD, FAINT, RED, GREEN, YELLOW, BLUE, MAGENTA, CYAN = 1, 2, 31, 32, 33, 34, 35, 36
+SHOWN = {"balloon": GREEN, "turn": YELLOW, "moved": BLUE, "failed": RED}
+CELLS = {"a": BLUE, "b": GREEN, "c": MAGENTA, SHARED_CELL: RED}
 READER = os.environ.get("SUDO_USER", "root")  # The page answers only root and the user that it runs as.
-SETTINGS = {"mode": "auto", "evaluation-period": 1, "shrink-window": 10, "settle-time": 0, "log-level": "info",
+SETTINGS = {"evaluation-period": 1, "settle-time": 0, "env-cooldown": 0, "log-level": "info",
             "web-user": "daemon" if READER == "root" else READER}
 PATIENCE = 120  # seconds
 
-# Sizes are in MiB. A guest's name begins with that of its environment.
-GUESTS = {"alice-1": (0, {"memory": 1024, "maxmem": 2048, "used": 400, "ip": "10.9.0.1", "reporter": "agent"}),
-          "bob-1": (0, {"memory": 1536, "maxmem": 1536, "cpu": 1}),
-          "carol-1": (0, {"memory": 512, "maxmem": 512, "cpu": 1}),
-          "alice-2": (1, {"memory": 512, "maxmem": 512, "ip": "10.9.0.2", "movable": "yes"}),
-          "carol-2": (1, {"memory": 512, "maxmem": 512})}
-BOBS_MINIMUM = 768
-GUARANTEED = {name: sizes["memory"] for name, (_, sizes) in GUESTS.items()} | {"bob-1": BOBS_MINIMUM}
-JOB = 1800
-CELL = 128  # of a bar
+HOME, AWAY = "lab.example.org", "away.example.org"
+# host1 to host4 are at home, and host5 is away. The last two play host1 and host2 without Violin's help.
+HOSTS = {n: {"mode": "auto"} for n in range(1, 5)} | {5: {"mode": "auto", "cpus": 2 * VCPUS}, 6: {}, 7: {}}
+ALICE, BOB, CAROL = JOBS = [Job("alice", 2, 30, "5m", 0), Job("bob", 2, 16, "2m", 5), Job("carol", 1, 4, "30s", 16)]
+ALICE_GUEST = {"vcpus": VCPUS, "memory": 256, "maxmem": 512, "used": 100, "cpu": 1, "reporter": "agent"}
+GROWS_TO = 350  # MiB
+CHAPTERS = {
+    "alice": f"1. Alice's job has all {2 * VCPUS} CPUs of the lab, and alice-1 grows as soon as it needs memory.",
+    "bob": "2. Bob's job is shorter, so it comes first. Alice's cluster moves to the other domain.",
+    "carol": "3. Carol's job is shorter still, and takes its turn at once."}
 
 
 def paint(text: str, code: int) -> str:
@@ -48,25 +51,11 @@ def paint(text: str, code: int) -> str:
 
 
 def chapter(text: str) -> None:
-    print("\n" + paint(text, BOLD), flush=True)
+    print("\n" + paint(text, BOLD) + "\n", end="", flush=True)
 
 
 def connection() -> dict:
     return json.loads(TRAFFIC.read_text())
-
-
-def show(*hosts: Host) -> None:
-    for host in hosts:
-        wait_for("its guests report", lambda: all("used_mib" in g for g in host.json("guests")), PATIENCE)
-        for g in sorted(host.json("guests"), key=lambda g: g["name"]):
-            used, has = g.get("used_mib", 0), g["memory_mib"]
-            bar = ("█" * round(used / CELL)).ljust(round(has / CELL), "░")
-            print(f"  {paint(host.name, CYAN)}  {g['name']:8} {bar:16} uses {used:4.0f} of {has:4.0f} MiB, "
-                  f"{GUARANTEED[g['name']]:4} guaranteed; CPU {g.get('cpu_pct', 0):3.0f} %", flush=True)
-
-
-def listed(host: Host, name: str, field: str) -> float:
-    return next((g.get(field, 0) for g in host.json("guests") if g["name"] == name), 0)
 
 
 def port_for_page() -> int:
@@ -78,109 +67,145 @@ def port_for_page() -> int:
         return s.getsockname()[1]
 
 
+def found(domain: str, hosts: list[Host], kernel: pathlib.Path) -> None:
+    first = hosts[0]
+    first.violin("init", "--domain", domain, "--host", first.name)
+    first.start()
+    for host in hosts[1:]:
+        host.violin("join", "--host", host.name, first.json("invite", "--operate")["token"])
+        host.start()
+    first.lab.wait_members(len(hosts), hosts, PATIENCE)
+    first.order("image", "add", kernel)
+
+
 class Demo:
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
-        self.began = time.time()
+        self.home, self.far, plain = lab.hosts[:4], lab.hosts[4], lab.hosts[5:]
+        self.site = Site([*self.home[:2], self.far], takes_turns=True)
+        self.plain = Site(plain, takes_turns=False)
         self.events: list[dict] = []
-        self.samples: list[dict] = []
         self.stopped = threading.Event()
 
     def say(self, text: str) -> None:
-        print(paint(f"{time.time() - self.began:5.1f} s  ", FAINT) + text + "\n", end="", flush=True)
+        print(paint(f"{self.site.now():5.1f} s  ", FAINT) + text + "\n", end="", flush=True)
 
     def follow(self, host: Host) -> None:
-        """Prints a peer's events, but only the first of each kind about a guest."""
-        p = subprocess.Popen([self.lab.program, "-c", host.conf, "events", "--follow", "--json"],
-                             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL,
-                             text=True, start_new_session=True)
-        self.lab.procs.append(p)
-        said = set()
+        """Prints a peer's events, but only the first of each kind about a guest or job."""
+        def gist(e: dict) -> tuple:
+            return e["kind"], e["subject"], e.get("words", {}).get("change")
+
+        p = self.lab.spawn(host.ns, self.lab.program, "-c", host.conf, "events", "--follow", "--json",
+                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         for line in p.stdout:
-            if self.stopped.is_set() or (e := json.loads(line))["kind"] not in SHOWN:
+            if self.stopped.is_set() or not self.site.began or (e := json.loads(line))["kind"] not in SHOWN:
                 continue
-            self.events.append(e | {"host": host.name, "t": round(e["at"] - self.began, 2)})
-            if (e["kind"], e["subject"]) not in said:
-                said.add((e["kind"], e["subject"]))
+            is_new = all(gist(e) != gist(earlier) for earlier in self.events)
+            self.events.append(e | {"host": host.name})
+            if is_new:
                 self.say(f"{paint(host.name, CYAN)}  {paint(e['text'], SHOWN[e['kind']])}")
 
-    def sample(self) -> None:
-        while not self.stopped.wait(1):
-            for h in self.lab.hosts:
-                try:
-                    self.samples.append({"t": time.time() - self.began, "host": h.name, "load": h.status()["load"],
-                                         "guests": h.json("guests")})
-                except (RuntimeError, ValueError):
-                    continue
+    # ---- before the jobs ----
 
-    def set_up(self) -> None:
-        chapter("Four simulated hosts run the real program in mode auto. Two have guests, and host4 is drained.")
-        lab, first = self.lab, self.lab.hosts[0]
-        lab.form("lab.example.org")
-        lab.hosts[3].violin("drain")  # so that the tutorial finds each guest on a known host
-        bridges = {name: first.json("env", "create", name)["bridge"] for name in ("alice", "bob", "carol")}
-        first.violin("env", "memory", "bob", "--min-memory", f"{BOBS_MINIMUM}M")
-        for h in lab.hosts:
-            wait_for(f"{h.name} knows the environments", lambda: len(h.json("env", "list")) == len(bridges))
-            threading.Thread(target=self.follow, args=(h,), daemon=True).start()
-        for name, (host, words) in GUESTS.items():
-            lab.guest(lab.hosts[host], name, bridge=bridges[name.split("-")[0]], **{"movable": "no", **words})
-        for name, (host, _) in GUESTS.items():
-            wait_for(f"{name} is measured", lambda: listed(lab.hosts[host], name, "watched_s") > 2, PATIENCE)
-        threading.Thread(target=self.sample, daemon=True).start()
-        show(*lab.hosts)
+    def set_up_domains(self, pool: concurrent.futures.Executor) -> None:
+        kernel, first = pathlib.Path(self.lab.dir, "vmlinuz"), self.home[0]
+        kernel.write_text("A simulated guest boots nothing.")
+        domains = {HOME: self.home, AWAY: [self.far], "plain.example.org": self.plain.hosts}
+        list(pool.map(lambda domain: found(domain, domains[domain], kernel), domains))
+
+        for host in self.home[2:]:
+            host.violin("drain")
+        for one, other in (first, self.far), (self.far, first):
+            one.violin("federate", other.json("federate", "--card")["card"], "--guests", 8, "--memory", 4096,
+                       "--cpu", 200 * VCPUS)
+        for host in self.home:
+            host.federated(AWAY)
+
+    def set_up_alice(self, site: Site) -> None:
+        """Her guests exist already, as if `xl` had started them."""
+        options = ["--allow", AWAY, "--run-time", ALICE.run_time] if site.takes_turns else []
+        bridge = site.hosts[0].json("env", "create", "alice", *options)["bridge"]
+        for n, (host, node) in enumerate(zip(site.hosts, ALICE.nodes()), 1):
+            wait_for(f"{host.name} knows alice", lambda: host.json("env", "list"), PATIENCE)
+            self.lab.guest(host, node, bridge=bridge, ip=f"10.9.0.{n}" if site.takes_turns else None, **ALICE_GUEST)
+
+    def set_up(self, pool: concurrent.futures.Executor) -> None:
+        chapter(f"Simulated hosts run the real program. A lab has two of {VCPUS} CPUs in service, and another domain "
+                "lends host5.")
+        self.set_up_domains(pool)
+        for site in self.site, self.plain:
+            self.set_up_alice(site)
+        for host in self.site.hosts:
+            threading.Thread(target=self.follow, args=(host,), daemon=True).start()
 
         TRAFFIC.unlink(missing_ok=True)
         traffic = os.path.join(ROOT, "tests", "net", "traffic.py")
-        lab.in_guest("alice-1", sys.executable, traffic, "serve", "10.9.0.1", "7000")
-        lab.in_guest("alice-2", sys.executable, traffic, "talk", "10.9.0.1", "7000", str(TRAFFIC))
+        self.lab.in_guest("alice-1", sys.executable, traffic, "serve", "10.9.0.1", "7000")
+        self.lab.in_guest("alice-2", sys.executable, traffic, "talk", "10.9.0.1", "7000", str(TRAFFIC))
         wait_for("the connection carries data", lambda: connection()["answered"] > 10, PATIENCE)
-        self.say("alice-2 holds a TCP connection to alice-1 from now on")
+        print("  alice-2 holds a TCP connection to alice-1. Two more hosts get the same jobs, but only observe.")
 
-    def need_memory(self) -> None:
-        host = self.lab.hosts[0]
-        chapter("1. A guest grows as soon as its job needs memory, and an idle neighbour lends.")
-        self.say("bob-1 and carol-1 are idle, and only bob-1 has a `min-memory`")
-        wait_for("bob-1 could lend", lambda: host.status()["load"]["memory_reclaimable_mib"]
-                 or listed(host, "bob-1", "memory_mib") == BOBS_MINIMUM, PATIENCE)
+    # ---- the jobs ----
 
-        self.say(f"alice-1 starts a job of {JOB} MiB, for which {host.name} has too little free")
-        host.sim(f"load alice-1 used={JOB}")
-        wait_for("the job has it all", lambda: listed(host, "alice-1", "used_mib") > JOB - 10, PATIENCE)
-        show(host)
+    def play(self, site: Site, job: Job) -> None:
+        time.sleep(max(0.0, job.ordered_s - site.now()))
+        if site.takes_turns:
+            chapter(CHAPTERS[job.name])
+            self.say(f"{job.name} orders {job.guests * VCPUS} CPUs with `--run-time {job.run_time}`")
 
-    def overload(self) -> None:
-        host, *empty = self.lab.hosts[1:]
-        chapter("2. An overloaded host sends a guest away.")
-        self.say(f"alice-2 and carol-2 each want 70 % of {host.name}'s only CPU")
-        for name in ("alice-2", "carol-2"):
-            host.sim(f"load {name} cpu=70")
-        wait_for("alice-2 is served", lambda: any(listed(h, "alice-2", "cpu_pct") > 68 for h in empty), PATIENCE)
-        wait_for("carol-2 is served", lambda: listed(host, "carol-2", "cpu_pct") > 68, PATIENCE)
-        before = connection()["answered"]
-        wait_for("the connection goes on", lambda: connection()["answered"] > before + 10, PATIENCE)
-        show(host, *empty)
+        if job is ALICE:
+            site.load("alice-1", f"used={GROWS_TO if site.takes_turns else ALICE_GUEST['used']}")
+        else:
+            site.make(job)
+        site.run(job)
+
+        if site.is_over:
+            return
+        if site.takes_turns:
+            self.say(f"{job.name}'s job has ended")
+        if job is not ALICE:
+            site.hosts[0].order("env", "stop", job.name)
+
+    def play_all(self, pool: concurrent.futures.Executor) -> None:
+        self.site.began = self.plain.began = time.monotonic()
+        played = [pool.submit(self.play, site, job) for site in (self.site, self.plain) for job in JOBS]
+        while concurrent.futures.wait(played, TICK).not_done:
+            assert self.site.now() < 2 * PATIENCE, "the jobs don't end"
+            for done in filter(concurrent.futures.Future.done, played):
+                done.result()
+            for site in self.site, self.plain:
+                site.measure(JOBS)
+
+    # ---- afterwards ----
+
+    def draw(self) -> None:
+        seconds = math.ceil(max(job.ordered_s + site.took_s[job.name] for site in (self.site, self.plain)
+                                for job in JOBS))
+        chapter(f"Who ran where, second by second; {SHARED_CELL} is a host that jobs share")
+        for title, site in ("with Violin", self.site), ("without", self.plain):
+            for host, like in zip(site.hosts, self.site.hosts):
+                cells = "".join(paint(cell, CELLS.get(cell, FAINT)) for cell in site.row(host, seconds))
+                print(f"  {title if host is site.hosts[0] else '':12} {paint(like.name, CYAN)}  {cells}")
 
     def report(self) -> bool:
         self.stopped.set()
-        c = connection()
-        least = {name: min(g["memory_mib"] for s in self.samples for g in s["guests"]
-                           if g["name"] == name and g["state"] == "running") for name in GUESTS}
-        below = [name for name in GUESTS if least[name] < GUARANTEED[name]]
-        lent = GUESTS["bob-1"][1]["memory"] - least["bob-1"]
-        report = {"least_mib": least, "connection": c, "events": self.events}
+        c, took, plain = connection(), self.site.took_s, self.plain.took_s
+        report = {"seconds": took, "seconds_without": plain, "connection": c, "events": self.events}
         (OUT / "report.json").write_text(json.dumps(report, indent=1))
-        (OUT / "timeline.svg").write_text(timeline_svg([h.name for h in self.lab.hosts], self.samples, self.events, c))
+        self.draw()
 
-        chapter("In short")
-        print(f"  bob-1 lent up to {lent:.0f} MiB, and {', '.join(below) or 'no guest'} went below its guarantee.\n"
-              f"  The connection {'BROKE' if c['broken'] else 'held'}: {c['answered']} messages were answered, and the "
-              f"longest silence was {c['longest_gap_ms']:.0f} ms.\n"
-              "  More is in build/demo/timeline.svg and build/demo/report.json.")
-        return lent > 0 and not below and not c["broken"]
+        chapter("From each job's order to its end")
+        print("  JOB     WORK  WITH VIOLIN  WITHOUT")
+        for job in JOBS:
+            print(f"  {job.name:6} {job.work_s:3.0f} s {took[job.name]:10.0f} s {plain[job.name]:6.0f} s")
+        print(f"  The connection {'BROKE' if c['broken'] else 'held'}: {c['answered']} messages were answered, and the "
+              f"longest silence was {c['longest_gap_ms']:.0f} ms.")
+        return not c["broken"] and {e["kind"] for e in self.events} >= {"balloon", "turn", "moved"}
 
     def keep(self) -> None:
         lab, port = self.lab, port_for_page()
+        for host in self.plain.hosts:
+            host.stop()
         logins.install(lab, LOGIN)
         page = [lab.program, "-c", lab.hosts[0].conf, "web", "--listen", f"127.0.0.1:{port}"]
         lab.procs.append(subprocess.Popen(page, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
@@ -197,15 +222,17 @@ class Demo:
 
 def main() -> int:
     OUT.mkdir(parents=True, exist_ok=True)
-    with Lab(hosts=4, cpus=1, memory=4096, settings=SETTINGS) as lab:
+    with Lab(hosts=len(HOSTS), cpus=VCPUS, memory=4096, settings=SETTINGS, conf=HOSTS.get) as lab:
         demo = Demo(lab)
+        pool = concurrent.futures.ThreadPoolExecutor(2 * len(JOBS))
         try:
-            demo.set_up()
-            demo.need_memory()
-            demo.overload()
+            demo.set_up(pool)
+            demo.play_all(pool)
             good = demo.report()
         finally:
             demo.stopped.set()
+            for site in demo.site, demo.plain:
+                site.is_over = True
         if not good:
             print(paint("  This is not what should have happened.", RED))
             lab.logs()

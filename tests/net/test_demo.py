@@ -34,8 +34,10 @@ def shown() -> None:
         story, kept = story_of(process).split("\nThe hosts run on")
         assert len(story.splitlines()) <= 48
         events = json.loads((demo.OUT / "report.json").read_text())["events"]
-        assert {e["subject"] for e in events if e["kind"] == "balloon"} == {"alice-1", "bob-1"}, events
-        assert [e["subject"] for e in events if e["kind"] == "moved"] == ["alice-2"], events
+        assert {e["subject"] for e in events if e["kind"] == "balloon"} == {"alice-1"}, events
+        assert {e["subject"] for e in events if e["kind"] == "moved"} == {"alice-1", "alice-2"}, events
+        parked = {(e["subject"], e["words"]["for"]) for e in events if "for" in e.get("words", {})}
+        assert parked >= {("alice", "bob"), ("bob", "carol")}, events
 
         examples.play(examples.MANUAL / "tutorial.md", lambda host, line: type_at(demo.LOGIN, host, line, ROOT))
         metrics = re.search(r"http://\S+/", kept)[0] + "metrics"
