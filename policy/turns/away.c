@@ -13,7 +13,7 @@
 #define BARRED_PERIODS 60
 #define LAST_NODES     4
 /* What any start or move in another domain takes longer, so that a job prefers to stay. */
-#define ABROAD_S TUNE(ABROAD_S, 3.0)
+#define ABROAD_S 3.0
 
 #define EACH_ASK(a, k) for (k = (a)->ask; k < (a)->ask + (a)->n; k++)
 

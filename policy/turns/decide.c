@@ -11,9 +11,9 @@
 #include "peer/base/amount.h"
 
 /* A job only moves if that saves this part of the cost of staying. */
-#define WORTH_MOVING TUNE(WORTH_MOVING, 0.05)
+#define WORTH_MOVING 0.05
 /* The part of a live migration's time that a running job loses. */
-#define RUNNING_LOSS TUNE(RUNNING_LOSS, 0.3)
+#define RUNNING_LOSS 0.3
 #define HANDOVER_S   0.5 /* of each node, beside its copy */
 #define HARM_ROUNDED 1e-6
 

@@ -9,7 +9,7 @@
 #include "peer/base/amount.h"
 #include "policy/host/job/served.h"
 
-#define CANDIDATES ((unsigned)TUNE(CANDIDATES, 6))
+#define CANDIDATES 6
 
 #define EACH_HOST(b, h) for (h = (b)->host; h < (b)->host + (b)->n_hosts; h++)
 

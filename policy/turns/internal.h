@@ -9,14 +9,6 @@
 #define TURN_HOSTS    2048 /* in the book; those that only have a summary get half of that */
 #define TURN_ANY_HARM 1000 /* more than parking all jobs does */
 
-#include <stdlib.h> /*TUNE*/
-#define TUNE(name, usual)                                                                          \
-    __extension__({                                                                                \
-        static double v_ = -1e9;                                                                   \
-        if (v_ <= -1e9)                                                                            \
-            v_ = getenv("T_" #name) ? atof(getenv("T_" #name)) : (usual);                          \
-        v_;                                                                                        \
-    }) /*TUNE*/
 static inline vi_time turn_sooner(vi_time a, vi_time b)
 {
     return a < b ? a : b;

@@ -17,7 +17,7 @@
 #define PLAN_LINGERS (2 * VI_SEC)
 #define STALLED      (2 * VI_MIN)  /* without an arrival, beside ten times a node's copy */
 #define LOST_FOR     (10 * VI_MIN) /* then the job is taken to do without that host */
-#define REST_PERIODS ((int)TUNE(REST_PERIODS, 6)) /* between two moves, doubled by each failure */
+#define REST_PERIODS 6             /* between two moves, doubled by each failure */
 #define REST_MOST    VI_HOUR
 
 static unsigned nodes_at(const struct turn_spot *x)

@@ -9,22 +9,22 @@
 #define USUAL_SHARES   100
 #define PRIORITY_STEP  10.0 /* so many points halve a rank */
 
-#define LEAST_LEFT_S TUNE(LEAST_LEFT_S, 30.0)
+#define LEAST_LEFT_S 30.0
 /* A job that has its turn is only parked for one that is so many times ahead of it. */
-#define STICKY TUNE(STICKY, 1.5)
+#define STICKY 1.5
 /* A rank is halved whenever the job has waited for this part of its `run-time`, or of a day. */
-#define HALVED_AFTER TUNE(HALVED_AFTER, 0.5)
+#define HALVED_AFTER 0.5
 #define PATIENCE_S   (24 * 3600.0)
 #define HALVINGS_MAX 100
 
 /* Users ask for more than they need, so only this part of the time that is left pays for a move. */
-#define EXPECTED_PART TUNE(EXPECTED_PART, 0.4)
+#define EXPECTED_PART 0.4
 /* A parked job may find another place, so only this part of its wait counts. */
-#define HARM_PART TUNE(HARM_PART, 0.5)
+#define HARM_PART 0.5
 /* A second of delay counts as a part of the job's own `run-time`, and of this. */
-#define ABSOLUTE_S TUNE(ABSOLUTE_S, 3600.0)
+#define ABSOLUTE_S 3600.0
 /* What a job that hasn't run yet is taken to lose on several hosts, and any job for each host. */
-#define UNKNOWN_TALK TUNE(UNKNOWN_TALK, 0.05)
+#define UNKNOWN_TALK 0.05
 #define HOST_LOSS    0.002
 
 double turn_left_s(const struct turn_job *j)
@@ -54,7 +54,6 @@ double turn_rank(const struct turn_job *j)
     double halvings = j->waited_s / (HALVED_AFTER * fmin(length_s(j), PATIENCE_S));
     double rank = j->shape.vcpus * turn_left_s(j) / weight_of(j);
 
-    rank *= pow(length_s(j) / 3600, TUNE(LENGTH_POWER, 0));
     return rank * exp2(-fmin(halvings, HALVINGS_MAX)) / (j->has_turn ? STICKY : 1);
 }
 

@@ -2,7 +2,8 @@
  *
  * A line joins two sides, each of which has one state to tell the other. A side sends its state
  * when that changes, and repeats it until it is acknowledged. The client also sends it once a
- * period, and repeats that until the server answers. So a line that has been silent for a lease is broken. */
+ * period, and repeats that until the server answers. So a line that has been silent for a lease is
+ * broken. */
 #ifndef POLICY_TURNS_WIRE_H
 #define POLICY_TURNS_WIRE_H
 
