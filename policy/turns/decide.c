@@ -424,6 +424,7 @@ static void grant_wish(struct decision *d)
 static void consider(struct decision *d)
 {
     struct turn_job *j = d->j;
+    enum turn_wish_kind kind = j->wish.request.kind;
     const struct turn_spot *x;
 
     EACH_SPOT (j, x)
@@ -441,6 +442,8 @@ static void consider(struct decision *d)
 
     if (j->is_planned)
         answer(j, turn_plan_is_ready(j) ? ANSWER_PLACED : ANSWER_PLACING);
+    else if (j->shape.is_active && (kind == TURN_WISH_MAKE || kind == TURN_WISH_START))
+        answer(j, ANSWER_PLACED); /* another order has given it its turn */
     if (j->shape.is_active || (j->wish.is_firm && !turn_away_is_chosen(j)))
         d->cpu_s += j->shape.vcpus * turn_left_s(j);
 }

@@ -8,12 +8,13 @@
 #include "peer/base/phrases.h"
 #include "peer/base/text.h"
 
-#define TAKEOVER_MAX (150 * VI_SEC)
-#define GOSSIP_MAX   (15 * VI_SEC)
-#define LAN_MAX      (20 * VI_SEC)
-#define STALLED_MAX  (2 * VI_MIN) /* without a further guest that is protected, or restarted */
-#define WAIT_MAX_S   3600         /* that a host is believed to need for a failover */
-#define SURVEY_EVERY (300 * VI_MSEC)
+#define TAKEOVER_MAX  (150 * VI_SEC)
+#define GOSSIP_MAX    (15 * VI_SEC)
+#define LAN_MAX       (20 * VI_SEC)
+#define STALLED_MAX   (2 * VI_MIN) /* without a further guest that is protected, or restarted */
+#define WAIT_MAX_S    3600         /* that a host is believed to need for a failover */
+#define SURVEY_EVERY  (300 * VI_MSEC)
+#define WAITING_EVERY (2 * VI_SEC) /* hundreds of jobs may wait for hours */
 
 /* ---- jobs ---- */
 
@@ -31,8 +32,9 @@ static void on_job(struct operation *o, const struct operation_answer *a)
     if (op_is_forgotten(o, a) || !op_shows(o, a))
         return;
 
+    bool waits = vi_field_is(a->is, "phase", "waiting");
     o->cancel.method = NULL;
-    if (vi_field_is(a->is, "phase", "placing") || vi_field_is(a->is, "phase", "making"))
+    if (waits || vi_field_is(a->is, "phase", "placing") || vi_field_is(a->is, "phase", "making"))
         op_cancels_by(o, "env.job.cancel", "id", o->work);
     op_counts(o, vi_field_number(a->is, "done"), vi_field_number(a->is, "total"));
 
@@ -40,7 +42,7 @@ static void on_job(struct operation *o, const struct operation_answer *a)
         vi_field_text(a->is, "note", o->note, sizeof o->note);
 
     if (!vi_field_flag(a->is, "over"))
-        op_again(o, OP_SOON);
+        op_again(o, waits && *op_text(a->is, "why") ? WAITING_EVERY : OP_SOON);
     else if (vi_field_flag(a->is, "failed") && o->interruptions &&
              vi_has_field(a->is, "surplus_id"))
         op_abandon(o, a); /* the first order may have deleted some of the guests */
@@ -59,7 +61,8 @@ void op_job(struct operation *o, const struct operation_answer *a)
 }
 
 /* ---- jobs after a restart ----
- * A host resumes only a job that makes guests, which it completes or undoes. */
+ * A host resumes only a job that makes guests, which it completes or undoes, and one that waits for
+ * its turn. */
 
 static bool has_guest(const struct operation *o, struct vi_reader roster, unsigned number)
 {
@@ -97,20 +100,30 @@ static void on_made_guests(struct operation *o, const struct operation_answer *a
         op_done(o);
 }
 
+/* Follows the environment's latest job of that kind. One that is over counts only if it may be the
+ * order's. False: there is none. */
+static bool follows_job(struct operation *o, struct vi_reader jobs, const char *kind, bool is_once)
+{
+    char accepted[OPERATION_NAME], id[OPERATION_NAME] = "";
+
+    vi_field_text(op_read(&o->accepted), "job", accepted, sizeof accepted);
+    for (struct vi_items j = op_items(jobs); vi_items_next(&j);)
+        if (vi_field_is(j.item, "environment", o->subject) && vi_field_is(j.item, "kind", kind) &&
+            (is_once || !vi_field_flag(j.item, "over") || vi_field_is(j.item, "id", accepted)))
+            vi_field_text(j.item, "id", id, sizeof id);
+    if (!id[0])
+        return false;
+
+    memcpy(o->work, id, sizeof o->work);
+    op_ask(o, on_job, "env.job", "id", o->work);
+    (void)op_reconstruct_texts(o, o->kind->method, OP_TEXTS("job", o->work));
+    return true;
+}
+
 static void on_jobs(struct operation *o, const struct operation_answer *a)
 {
-    if (!op_sees(o, a))
+    if (!op_sees(o, a) || follows_job(o, a->is, "make", true))
         return;
-
-    for (struct vi_items j = op_items(a->is); vi_items_next(&j);) {
-        if (!vi_field_is(j.item, "environment", o->subject) || !vi_field_is(j.item, "kind", "make"))
-            continue;
-
-        vi_field_text(j.item, "id", o->work, sizeof o->work);
-        op_ask(o, on_job, "env.job", "id", o->work);
-        (void)op_reconstruct_texts(o, o->kind->method, OP_TEXTS("job", o->work));
-        return;
-    }
 
     if (o->accepted.bytes)
         op_ask(o, on_made_guests, "guests.all", "env", o->subject);
@@ -122,6 +135,18 @@ void op_recover_making(struct operation *o, const struct operation_answer *a)
 {
     (void)a;
     op_ask(o, on_jobs, "env.jobs", "", "");
+}
+
+static void on_starts(struct operation *o, const struct operation_answer *a)
+{
+    if (op_sees(o, a) && !follows_job(o, a->is, "start", false))
+        op_repeat(o, a);
+}
+
+void op_recover_env_start(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    op_ask(o, on_starts, "env.jobs", "", "");
 }
 
 static void on_stopped_guests(struct operation *o, const struct operation_answer *a)

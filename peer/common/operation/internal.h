@@ -85,7 +85,8 @@ void op_note_domain(struct operation *o);
 void op_start_after(struct operation *o, struct vi_reader handover);
 /* environments.c */
 operation_step op_job, op_protect, op_rehearse;
-operation_step op_recover_making, op_recover_env_removal, op_recover_env_stop, op_recover_resize;
+operation_step op_recover_making, op_recover_env_removal, op_recover_env_start, op_recover_env_stop,
+    op_recover_resize;
 void op_take_over(struct operation *o);
 void op_await_lan(struct operation *o);
 /* hosts.c */

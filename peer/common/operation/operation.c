@@ -29,7 +29,7 @@ static const struct operation_kind kinds[] = {
     {"guest.set", "guest", .accepted = done_at_once, .recover = op_repeat},
     {"guest.eject", "guest", .accepted = done_at_once, .recover = op_repeat},
     {"env.make", "name", .accepted = op_job, .recover = op_recover_making},
-    {"env.start", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true,
+    {"env.start", "name", .accepted = op_job, .recover = op_recover_env_start, .fleeting = true,
      .prepare = op_take_over},
     {"env.stop", "name", .accepted = op_job, .recover = op_recover_env_stop, .fleeting = true},
     {"env.shrink", "name", .accepted = op_job, .recover = op_abandon, .fleeting = true},

@@ -17,6 +17,12 @@ struct provision *provision_new(const struct provision_config *cfg)
 
 void provision_free(struct provision *m)
 {
+    while (m && m->jobs) {
+        struct provision_job *j = m->jobs;
+
+        m->jobs = j->next;
+        free(j);
+    }
     free(m);
 }
 
@@ -151,7 +157,7 @@ void provision_surveyed(struct provision *m, vi_time now, uint64_t token,
                         const struct provision_survey *s)
 {
     m->due = now;
-    for (struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++) {
+    for (struct provision_job *j = m->jobs; j; j = j->next) {
         if (!j->used || j->phase == JOB_OVER || j->search.token != token)
             continue;
 
@@ -182,13 +188,14 @@ void provision_answered(struct provision *m, vi_time now, uint64_t token, int er
     provision_job_answered(m, now, token, err, &a);
 }
 
-#define BUSY_EVERY (250 * VI_MSEC)
+#define BUSY_EVERY  (250 * VI_MSEC)
+#define SWEEP_EVERY (10 * VI_SEC)
 
 /* While something is under way, only the hypervisor's list shows how far it is: looks often. */
 static vi_time next_tick(const struct provision *m, vi_time now)
 {
-    for (unsigned i = 0; i < PROVISION_JOBS; i++)
-        if (m->job[i].used && (m->job[i].phase != JOB_OVER || m->job[i].written))
+    for (const struct provision_job *j = m->jobs; j; j = j->next)
+        if (j->used && (j->phase != JOB_OVER || j->written))
             return now + BUSY_EVERY;
     for (unsigned i = 0; i < PROVISION_HERE; i++)
         if (m->guest[i].used)
@@ -204,6 +211,8 @@ void provision_tick(struct provision *m, vi_time now)
     provision_guest_tick(m, now);
     provision_job_tick(m, now);
     m->due = next_tick(m, now);
+    if (provision_jobs_sweep(m, now) && m->due == VI_NEVER)
+        m->due = now + SWEEP_EVERY;
 }
 
 vi_time provision_deadline(const struct provision *m)
@@ -242,16 +251,16 @@ int provision_load(struct provision *m, vi_time now, enum provision_record kind,
     if (kind == PROVISION_RECORD_GUEST)
         return load_guest(m, now, key, data, len);
 
-    for (j = m->job; j < m->job + PROVISION_JOBS && j->used; j++)
-        ;
-    if (j == m->job + PROVISION_JOBS)
-        return VI_EFULL;
+    if (!(j = provision_job_add(m)))
+        return VI_ENOMEM;
     err = provision_job_decode(j, data, len);
     j->used = !err && vi_id_equal(&j->id, key);
     j->since = now;
     j->written = j->counted = true;
     if (j->used && j->phase == JOB_DROPPING)
         provision_say(j->why, "this host was restarted before all guests were made");
+    if (j->used && j->phase == JOB_WAITING)
+        provision_turn_resume(m, now, j);
     return j->used ? 0 : VI_EPROTO;
 }
 

@@ -12,6 +12,7 @@
  *
  *   CENSUS The job waits for its turn (core_lock.c), and leaves out guests that exist
  *          (core_census.c).
+ *   WAIT   An environment with a `run-time` waits for CPUs (place/core_turn.c).
  *   LEASE  The job writes that it has begun. Each host says whether it has room and the images.
  *   MAKE   The job writes PLANNED, with the guests' hosts. Each host writes its guest down, makes
  *          it, and leaves it paused.
@@ -34,13 +35,15 @@
 #include "peer/base/clock.h"
 #include "peer/common/keeper/keeper.h"
 #include "policy/policy.h"
+#include "policy/turns/turns.h"
 #include "xen/disks/disk.h"
 #include "xen/hypervisor.h"
 
 /* Guests of one environment have the numbers 1 to 64. It may also have a head, with the number 0: a
  * guest with a second network card that is outside of the environment. */
 #define PROVISION_GUESTS    64
-#define PROVISION_JOBS      8   /* at one host, with those that have just ended; then VI_EFULL */
+#define PROVISION_JOBS      8   /* at work on one host, and as many that have waited for a turn */
+#define PROVISION_WAITING   512 /* for their turns; an environment has only one */
 #define PROVISION_HERE      128 /* guests that are being made or promised on one host at a time */
 #define PROVISION_HOSTS     64  /* that one job looks at: those that suit its guests best */
 #define PROVISION_LOOKED_AT 128 /* hosts that list one environment's nodes for a job */
@@ -180,8 +183,15 @@ struct provision_domain {
 struct provision_search {
     struct vi_id job, env;
     const struct provision_spec *spec;
-    unsigned nodes;     /* its guests but for the head */
-    const char *domain; /* "": this one */
+    unsigned nodes;                 /* its guests but for the head */
+    const char *domain;             /* "": this one */
+    const struct turn_place *place; /* that its turn has given it, or NULL */
+};
+
+struct provision_verdict {
+    struct turn_verdict is;
+    char domain[PROVISION_DOMAIN]; /* of its place; "": this one */
+    const char *why;               /* for people; a constant */
 };
 
 enum provision_kind {
@@ -220,6 +230,14 @@ struct provision_hooks {
     /* The job is about to commit the environment's first nodes in that domain. */
     void (*made_abroad)(void *arg, const struct vi_id *job, const struct vi_id *env,
                         const char *domain, unsigned vcpus);
+    /* Has the environment a `run-time`? Without this hook and the next three, no job waits. */
+    bool (*is_job)(void *arg, const struct vi_id *env);
+    /* As TURNS_EV_WISH. `domain` is where the nodes of a START are; "": this one. */
+    void (*wish)(void *arg, const struct vi_id *env, const struct turn_request *r,
+                 const char *domain);
+    void (*verdict)(void *arg, const struct vi_id *env, struct provision_verdict *out);
+    /* The time since 1970, by which a job knows after a restart how long it has waited. */
+    vi_time (*wall)(void *arg);
     /* Will it never answer again? May be NULL. */
     bool (*is_revoked)(void *arg, const struct vi_id *host);
     /* Has a host only just come, and not said yet how much room it has? May be NULL. */
@@ -425,11 +443,13 @@ struct provision_item_view {
 struct provision_job_view {
     struct vi_id id, env;
     enum provision_kind kind;
-    /* "placing", "making", "starting", "dropping", "looking", "working", "done" or "failed" */
+    /* "waiting", "placing", "making", "starting", "dropping", "looking", "working", "done" or
+     * "failed" */
     const char *phase;
     char env_name[PROVISION_NAME];
     char why[PROVISION_WHY];
     bool over, committed;
+    uint32_t until_s;                      /* that it is expected to wait; 0: not known */
     bool part;                             /* REMOVE: only of some guests */
     bool surplus[PROVISION_GUESTS + 1];    /* by number: a resize has failed for want of `force` */
     struct vi_id surplus_id;               /* a hash of those guests' UUIDs */
@@ -444,7 +464,8 @@ struct provision_job_view {
 };
 bool provision_find_job(const struct provision *m, const struct vi_id *id,
                         struct provision_job_view *out);
-/* Drops the guests that a job is making. VI_EEXPIRED: it is committed, or no such job. */
+/* Ends a job that waits, or drops the guests that it is making. VI_EEXPIRED: it is committed, or no
+ * such job. */
 int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id);
 bool provision_job_next(const struct provision *m, unsigned *pos, struct provision_job_view *out);
 

@@ -231,6 +231,7 @@ enum provision_job_phase {
     JOB_DROPPING,
     JOB_LOOKING,
     JOB_SETTING,
+    JOB_WAITING,
     JOB_OVER
 };
 
@@ -251,7 +252,20 @@ struct provision_away {
     char tried[PROVISION_DOMAINS][PROVISION_DOMAIN];
 };
 
+/* A MAKE's or START's dealings with the queue. */
+struct provision_turn {
+    struct turn_request request;     /* of kind NONE while it has no wish */
+    char nodes_in[PROVISION_DOMAIN]; /* START; "": this domain */
+    struct provision_verdict verdict;
+    unsigned tries; /* how often it has begun to wait */
+    bool has_come;
+    bool is_noted;             /* its record says that it waits */
+    vi_time since, since_wall; /* it has waited, by both clocks */
+    vi_time again;
+};
+
 struct provision_job {
+    struct provision_job *next; /* a later one */
     bool used;
     enum provision_kind kind;
     enum provision_job_phase phase;
@@ -273,10 +287,11 @@ struct provision_job {
     struct provision_lock lock;
     struct provision_census census;
     struct provision_away away;
+    struct provision_turn turn;
     unsigned least;
     unsigned wave;         /* guests of one wave are told together, the lowest wave first */
     vi_time delayed_until; /* START: the next wave waits until then */
-    vi_time began, since, wave_since;
+    vi_time began, since, wave_since, ended;
     vi_time asked_since; /* STOP: an earlier job has asked its first wave then; 0: none has */
     int err;
     char why[PROVISION_WHY];
@@ -291,7 +306,7 @@ struct provision {
     vi_time due; /* of the next tick */
     uint64_t next_token;
     struct provision_guest guest[PROVISION_HERE];
-    struct provision_job job[PROVISION_JOBS];
+    struct provision_job *jobs;
     struct provision_grant grant[PROVISION_GRANTS];
     struct provision_deleted {
         struct vi_id disk;
@@ -352,8 +367,12 @@ void provision_order_surveyed(struct provision *m, vi_time now, struct provision
                               const struct provision_survey *s);
 void provision_order_answered(struct provision *m, vi_time now, struct provision_job *j,
                               struct provision_item *i, const struct provision_answer *a);
-struct provision_job *provision_job_place(struct provision *m, const struct vi_id *env, bool any,
-                                          char *why, size_t cap, int *err);
+int provision_job_write(struct provision *m, struct provision_job *j);
+/* Removes a job's record. If that fails, the ticks after its end try again. */
+void provision_job_forget(struct provision *m, struct provision_job *j);
+/* Makes a MAKE begin again with the lock and the census. */
+void provision_job_anew(vi_time now, struct provision_job *j);
+bool provision_has_lost_env(const struct provision *m, vi_time now, const struct provision_job *j);
 
 /* Begins a MAKE whose spec and numbers are filled in. */
 int provision_job_begin(struct provision *m, vi_time now, struct provision_job *j,
@@ -392,6 +411,28 @@ bool provision_is_abroad(const struct provision *m, const struct vi_id *host);
 bool provision_has_given_up(const struct provision *m, const struct provision_job *j,
                             const struct vi_id *host);
 unsigned provision_count_nodes(const struct provision_job *j);
+
+/* place/core_table.c */
+/* A new job is all zeros, and goes at the next tick unless it is `used`. NULL: no memory. */
+struct provision_job *provision_job_add(struct provision *m);
+/* The same if the host may begin one, for `any` even beside another of that environment. */
+struct provision_job *provision_job_place(struct provision *m, const struct vi_id *env, bool any,
+                                          char *why, size_t cap, int *err);
+/* Those that have waited for a turn are counted apart, so that they keep no order from beginning.
+ */
+unsigned provision_jobs_at_work(const struct provision *m, bool have_waited);
+/* Frees jobs that have ended. Returns whether more are to go later. */
+bool provision_jobs_sweep(struct provision *m, vi_time now);
+
+/* place/core_turn.c */
+/* For a job that knows its nodes. True: it doesn't go on now, because it waits or has failed. */
+bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_job *j);
+void provision_turn_tick(struct provision *m, vi_time now, struct provision_job *j);
+void provision_turn_end(struct provision *m, struct provision_job *j);
+/* Completes a waiting job that was read from its record. */
+void provision_turn_resume(struct provision *m, vi_time now, struct provision_job *j);
+/* NULL: it has got none. */
+const struct turn_place *provision_turn_place(const struct provision_job *j);
 
 /* core_lock.c */
 /* Takes or renews the lock. False: the job must wait. */

@@ -116,14 +116,18 @@ static const char *job_broken(const struct provision *m, const struct provision_
 {
     if (unwritten(j))
         return "guests are made for a job that a restart would forget";
+    if (j->phase == JOB_WAITING && (!j->written || !j->turn.is_noted))
+        return "a job waits, and a restart would forget it";
+    if (j->phase == JOB_WAITING && j->lock.n)
+        return "a job waits for its turn, and keeps others from the lock";
     if (made_nowhere(j))
         return "a guest is to be made or set, and it has no host";
     if (planned_otherwise(j))
         return "a host's planned guests are not those that are placed there";
     if (asks_too_many(j))
         return "a job asks more hosts at once than it may";
-    for (const struct provision_job *o = m->job; o < j; o++)
-        if (works(o) && works(j) && vi_id_equal(&o->env, &j->env))
+    for (const struct provision_job *o = m->jobs; works(j) && o != j; o = o->next)
+        if (works(o) && vi_id_equal(&o->env, &j->env))
             return "an environment has two jobs";
     return NULL;
 }
@@ -132,10 +136,10 @@ const char *provision_broken(const struct provision *m)
 {
     bool any;
     const char *broken = guests_broken(m, &any);
-    for (unsigned i = 0; i < PROVISION_JOBS && !broken; i++)
-        if (m->job[i].used) {
-            any |= m->job[i].phase != JOB_OVER;
-            broken = job_broken(m, &m->job[i]);
+    for (const struct provision_job *j = m->jobs; j && !broken; j = j->next)
+        if (j->used) {
+            any |= j->phase != JOB_OVER;
+            broken = job_broken(m, j);
         }
     if (!broken && m->loaded && any && m->due == VI_NEVER)
         broken = "something is under way, and no time is set to go on with it";

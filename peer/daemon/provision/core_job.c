@@ -1,5 +1,6 @@
 /* The job part of the core (core.h), for jobs that make guests.
  *
+ *   WAITING   For the turn of an environment with a `run-time`: place/core_turn.c.
  *   PLACING   Finds a host for each guest, which leases room to it. A host that refuses isn't asked
  *             again.
  *   MAKING    PLANNED is written. Every host makes its guest and leaves it paused.
@@ -21,47 +22,7 @@
 
 /* ---- jobs ---- */
 
-/* It follows the environment's name. */
-static const char *phrase_of(const struct provision_job *j)
-{
-    switch (j->kind) {
-    case PROVISION_START: return "is being started";
-    case PROVISION_STOP: return j->force ? "is being stopped by force" : "is being stopped";
-    case PROVISION_REMOVE: return j->least ? "is being resized" : "is being removed";
-    case PROVISION_LOOK: return "is being compared with its file";
-    default: return j->least ? "is being resized" : "is getting new guests";
-    }
-}
-
-struct provision_job *provision_job_place(struct provision *m, const struct vi_id *env, bool any,
-                                          char *why, size_t cap, int *err)
-{
-    struct provision_job *old = NULL;
-    *err = VI_ESTATE;
-    snprintf(why, cap, "this host has only just started; try again in a few seconds");
-    if (!m->loaded)
-        return NULL;
-    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
-        struct provision_job *j = &m->job[i];
-        if (j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env) && !any) {
-            *err = vi_fail(VI_EEXIST, why, cap, "%s %s: see `violin operation list`", j->name,
-                           phrase_of(j));
-            return NULL;
-        }
-        if (!j->used ||
-            (j->phase == JOB_OVER && !j->written && (!old || (old->used && j->since < old->since))))
-            old = old && !old->used ? old : j;
-    }
-    *err = VI_EFULL;
-    snprintf(why, cap, "this host works on %d environments already; try again later",
-             PROVISION_JOBS);
-    if (old)
-        memset(old, 0, sizeof *old);
-    return old;
-}
-
-/* Removes a job's record. If that fails, the next tick tries again. */
-static void forget(struct provision *m, struct provision_job *j)
+void provision_job_forget(struct provision *m, struct provision_job *j)
 {
     if (j->written && m->cfg.hooks.forget(m->cfg.hooks.arg, PROVISION_RECORD_JOB, &j->id) == 0)
         j->written = false;
@@ -71,7 +32,8 @@ void provision_job_over(struct provision *m, struct provision_job *j, int err, c
 {
     struct provision_effect *fx = provision_push(m, PROVISION_FX_OVER);
     provision_unlock(m, j);
-    forget(m, j);
+    provision_turn_end(m, j);
+    provision_job_forget(m, j);
     provision_fault(m, "envmake.job.over");
     j->phase = JOB_OVER;
     j->away.retries = false;
@@ -88,10 +50,11 @@ void provision_job_over(struct provision *m, struct provision_job *j, int err, c
     provision_say(fx->text, j->why);
 }
 
-static int write_down(struct provision *m, struct provision_job *j)
+int provision_job_write(struct provision *m, struct provision_job *j)
 {
     uint8_t b[PROVISION_RECORD_MAX];
     int n = provision_job_encode(j, b, sizeof b);
+    j->turn.is_noted = j->phase == JOB_WAITING;
     j->written = true; /* even a write that fails may have reached the disk */
     return n < 0 ? n
                  : m->cfg.hooks.save(m->cfg.hooks.arg, PROVISION_RECORD_JOB, &j->id, b, (size_t)n);
@@ -154,7 +117,7 @@ int provision_job_begin(struct provision *m, vi_time now, struct provision_job *
                            "fewer images and disks");
         j->item[i].uuid = d.uuid;
     }
-    if (j->n && write_down(m, j))
+    if (j->n && provision_job_write(m, j))
         return vi_fail(
             VI_EIO, why, cap,
             "this host can't note in its state folder what is to be made: is the disk full?");
@@ -380,8 +343,7 @@ static void answered(struct provision *m, vi_time now, struct provision_job *j,
 void provision_job_answered(struct provision *m, vi_time now, uint64_t token, int err,
                             const struct provision_answer *a)
 {
-    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
-        struct provision_job *j = &m->job[i];
+    for (struct provision_job *j = m->jobs; j; j = j->next) {
         bool works = j->used && j->phase != JOB_OVER && j->phase != JOB_DROPPING;
         if (works && j->lock.token == token)
             provision_lock_answered(now, j, err, a);
@@ -406,8 +368,7 @@ void provision_job_what(struct provision *m, const struct provision_question *q,
                         struct provision_answer *a)
 {
     a->state = GUEST_UNKNOWN;
-    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
-        const struct provision_job *j = &m->job[i];
+    for (const struct provision_job *j = m->jobs; j; j = j->next) {
         if (j->used && vi_id_equal(&j->id, &q->job))
             a->state = j->phase == JOB_RUNNING                             ? GUEST_COMMITTED
                        : j->phase == JOB_PLACING || j->phase == JOB_MAKING ? GUEST_WAIT
@@ -436,7 +397,7 @@ static bool may_go_on(struct provision_job *j, vi_time now, int err)
     return !err;
 }
 
-static void begin_anew(struct provision *m, vi_time now, struct provision_job *j)
+void provision_job_anew(vi_time now, struct provision_job *j)
 {
     for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
         struct provision_item anew = {.uuid = t->uuid, .number = t->number, .head = t->head};
@@ -452,8 +413,8 @@ static void begin_anew(struct provision *m, vi_time now, struct provision_job *j
     j->counted = false; /* another job may have had the lock meanwhile */
     provision_census_reset(j);
     j->away.retries = false;
+    j->turn.has_come = false;
     j->why[0] = '\0';
-    provision_fault(m, "envmake.job.anew");
 }
 
 /* A silent host may still have a paused guest, which must not be made a second time. */
@@ -463,10 +424,13 @@ static void dropped(struct provision *m, vi_time now, struct provision_job *j)
 
     for (unsigned i = 0; i < j->n; i++)
         may_be_left |= j->away.has_made && !j->item[i].done;
-    if (j->away.retries && !may_be_left)
-        begin_anew(m, now, j);
-    else
+    if (!j->away.retries || may_be_left) {
         provision_job_over(m, j, VI_EREFUSED, j->why);
+        return;
+    }
+
+    provision_job_anew(now, j);
+    provision_fault(m, "envmake.job.anew");
 }
 
 static void next_phase(struct provision *m, vi_time now, struct provision_job *j)
@@ -475,7 +439,7 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
         if (!j->item[i].done)
             return;
     if (j->phase == JOB_RUNNING || (j->phase == JOB_PLACING && j->n == 0)) {
-        forget(m, j);
+        provision_job_forget(m, j);
         if (j->err || !provision_trim(now, j))
             provision_job_over(m, j, j->err, j->err ? j->why : "");
         return;
@@ -491,7 +455,7 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
                                  provision_count_nodes(j) * j->spec.vcpus);
     provision_fault(m, j->phase == JOB_PLACING ? "envmake.job.leased" : "envmake.job.made");
     j->phase = j->phase == JOB_PLACING ? JOB_MAKING : JOB_RUNNING;
-    if (write_down(m, j)) {
+    if (provision_job_write(m, j)) {
         provision_job_call_off(
             j, now,
             "this host can't note in its state folder what is to be made: is the disk full?");
@@ -505,7 +469,7 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
 }
 
 /* A new environment, and each one after a restart, is open only when its bridge is ready. */
-static bool has_lost_its_env(const struct provision *m, vi_time now, const struct provision_job *j)
+bool provision_has_lost_env(const struct provision *m, vi_time now, const struct provision_job *j)
 {
     return now - j->since > PROVISION_NO_ANSWER &&
            !m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env);
@@ -533,15 +497,17 @@ static void tick(struct provision *m, vi_time now, struct provision_job *j)
     if ((j->phase == JOB_PLACING || j->phase == JOB_MAKING) && !provision_lock(m, now, j))
         return;
     if (j->phase == JOB_PLACING && !j->counted &&
-        !may_go_on(j, now, provision_find_missing(m, now, j)))
+        (!may_go_on(j, now, provision_find_missing(m, now, j)) || provision_awaits_turn(m, now, j)))
         return;
+    if (j->phase == JOB_DROPPING && j->turn.is_noted && !j->away.retries)
+        (void)provision_job_write(m, j); /* or a restart would let it wait again */
     if (j->phase == JOB_RUNNING)
         provision_clear_remakes(m, now, j);
-    if (j->phase == JOB_PLACING && has_lost_its_env(m, now, j))
+    if (j->phase == JOB_PLACING && provision_has_lost_env(m, now, j))
         provision_job_call_off(j, now, "the environment was removed meanwhile");
     if (j->phase == JOB_PLACING)
         find_places(m, now, j);
-    if (j->phase == JOB_RUNNING && has_lost_its_env(m, now, j)) {
+    if (j->phase == JOB_RUNNING && provision_has_lost_env(m, now, j)) {
         provision_job_over(m, j, VI_ENOTFOUND, "the environment was removed meanwhile");
         return;
     }
@@ -565,11 +531,12 @@ static void tick(struct provision *m, vi_time now, struct provision_job *j)
 
 void provision_job_tick(struct provision *m, vi_time now)
 {
-    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
-        struct provision_job *j = &m->job[i];
+    for (struct provision_job *j = m->jobs; j; j = j->next) {
         if (j->used && j->phase == JOB_OVER)
-            forget(m, j);
-        if (!j->used || j->phase == JOB_OVER)
+            provision_job_forget(m, j);
+        else if (j->used)
+            provision_turn_tick(m, now, j);
+        if (!j->used || j->phase == JOB_OVER || j->phase == JOB_WAITING)
             continue;
         if (j->kind == PROVISION_RESERVE)
             provision_reserve_tick(m, now, j);
@@ -585,6 +552,7 @@ void provision_job_tick(struct provision *m, vi_time now)
 static const char *phase_word(const struct provision_job *j)
 {
     switch (j->phase) {
+    case JOB_WAITING: return "waiting";
     case JOB_PLACING: return "placing";
     case JOB_MAKING: return "making";
     case JOB_RUNNING: return "starting";
@@ -617,6 +585,7 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
     memcpy(out->why, j->why, sizeof out->why);
     out->over = j->phase == JOB_OVER;
     out->committed = j->phase == JOB_RUNNING;
+    out->until_s = j->phase == JOB_WAITING ? j->turn.verdict.is.until_s : 0;
     out->err = j->err;
     out->part = j->least > 0;
     out->template = spec_holds(j) ? &j->spec : NULL;
@@ -648,34 +617,49 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
     }
 }
 
+static struct provision_job *job_of(const struct provision *m, const struct vi_id *id)
+{
+    struct provision_job *j = m->jobs;
+
+    while (j && !(j->used && vi_id_equal(&j->id, id)))
+        j = j->next;
+    return j;
+}
+
 bool provision_find_job(const struct provision *m, const struct vi_id *id,
                         struct provision_job_view *out)
 {
-    for (unsigned i = 0; i < PROVISION_JOBS; i++)
-        if (m->job[i].used && vi_id_equal(&m->job[i].id, id)) {
-            show(&m->job[i], out);
-            return true;
-        }
-    return false;
+    const struct provision_job *j = job_of(m, id);
+
+    if (j)
+        show(j, out);
+    return j != NULL;
 }
 
 int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id)
 {
-    for (struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++)
-        if (j->used && vi_id_equal(&j->id, id) && j->kind == PROVISION_MAKE &&
-            (j->phase == JOB_PLACING || j->phase == JOB_MAKING || j->away.retries)) {
-            provision_job_call_off(j, now, "an operator has cancelled it");
-            m->due = now;
-            return 0;
-        }
-    return VI_EEXPIRED;
+    static const char why[] = "an operator has cancelled it";
+    struct provision_job *j = job_of(m, id);
+
+    if (j && j->phase == JOB_WAITING)
+        provision_job_over(m, j, VI_ECANCELED, why);
+    else if (j && j->kind == PROVISION_MAKE &&
+             (j->phase == JOB_PLACING || j->phase == JOB_MAKING || j->away.retries))
+        provision_job_call_off(j, now, why);
+    else
+        return VI_EEXPIRED;
+    m->due = now;
+    return 0;
 }
 
 bool provision_job_next(const struct provision *m, unsigned *pos, struct provision_job_view *out)
 {
-    while (*pos < PROVISION_JOBS)
-        if (m->job[(*pos)++].used) {
-            show(&m->job[*pos - 1], out);
+    unsigned at = 0;
+
+    for (const struct provision_job *j = m->jobs; j; j = j->next)
+        if (at++ >= *pos && j->used) {
+            *pos = at;
+            show(j, out);
             return true;
         }
     return false;

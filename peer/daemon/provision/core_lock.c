@@ -150,5 +150,5 @@ void provision_reserve_tick(struct provision *m, vi_time now, struct provision_j
     provision_say(fx->text, "another host has an environment of that name, which isn't known here");
     if (named)
         provision_unlock(m, j);
-    memset(j, 0, sizeof *j);
+    j->used = false;
 }

@@ -284,7 +284,7 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
         provision_job_over(
             m, j, VI_ENOTFOUND,
             "Violin has made no guest of it as a node; for others, use `violin guest` or `xl`");
-    else {
+    else if (!provision_awaits_turn(m, now, j)) {
         if (!j->err)
             j->why[0] = 0;
         j->phase = JOB_SETTING;

@@ -71,7 +71,7 @@ static int spread(struct provision *m, struct provision_job *j)
 
 int provision_find_missing(struct provision *m, vi_time now, struct provision_job *j)
 {
-    bool is_first = j->away.n_tried == 0;
+    bool is_first = j->away.n_tried == 0 && j->turn.tries == 0;
     int err = j->fresh && is_first ? 0 : provision_census(m, now, j);
     unsigned n = 0;
 

@@ -1,6 +1,7 @@
 /* The job part of the core (core.h), for jobs that list, start, stop or remove guests.
  *
  *   LOOKING  The job finds the nodes: core_look.c.
+ *   WAITING  A START of an environment with a `run-time` waits for its turn: place/core_turn.c.
  *   SETTING  Each guest's host is told what is wanted, until it is so. Guests with a start order
  *            start first, then the head, and then the others. They stop in the reverse order.
  *
@@ -19,12 +20,13 @@
 #define START_MOST   (180 * VI_SEC) /* that guests may take to start */
 
 /* A REMOVE ends a MAKE of the same environment: one that isn't committed is dropped, and one that
- * is committed stops waiting for its hosts. Returns false for jobs of other kinds. */
+ * is committed stops waiting for its hosts. It also ends a job that waits. Returns false for
+ * others. */
 static bool gives_way(struct provision *m, vi_time now, struct provision_job *j)
 {
-    if (j->kind != PROVISION_MAKE)
+    if (j->kind != PROVISION_MAKE && j->phase != JOB_WAITING)
         return false;
-    if (j->phase == JOB_RUNNING) {
+    if (j->phase == JOB_RUNNING || j->phase == JOB_WAITING) {
         provision_job_over(m, j, VI_ECANCELED, "the environment is being removed");
         return true;
     }
@@ -38,7 +40,7 @@ static vi_time make_way_for_force(struct provision *m, const struct vi_id *env)
 {
     vi_time asked_since = 0;
 
-    for (struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++) {
+    for (struct provision_job *j = m->jobs; j; j = j->next) {
         bool is_in_the_way = j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env);
         bool is_plain_stop = j->kind == PROVISION_STOP && !j->force;
         if (!is_in_the_way || !(is_plain_stop || j->kind == PROVISION_START))
@@ -51,6 +53,13 @@ static vi_time make_way_for_force(struct provision *m, const struct vi_id *env)
     return asked_since;
 }
 
+static void end_waiting_start(struct provision *m, const struct vi_id *env)
+{
+    for (struct provision_job *j = m->jobs; j; j = j->next)
+        if (j->kind == PROVISION_START && j->phase == JOB_WAITING && vi_id_equal(&j->env, env))
+            provision_job_over(m, j, VI_ECANCELED, "it was stopped while it waited for its turn");
+}
+
 int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name, enum provision_kind kind,
                     bool force, unsigned least, const struct provision_spec *spec, char *why,
@@ -59,14 +68,16 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
     struct provision_job *j;
     bool way = kind == PROVISION_REMOVE; /* no job stands in the way */
     int err;
-    for (unsigned i = 0; kind == PROVISION_REMOVE && i < PROVISION_JOBS; i++)
-        if (m->job[i].used && m->job[i].phase != JOB_OVER && vi_id_equal(&m->job[i].env, env))
-            way &= gives_way(m, now, &m->job[i]);
+    m->due = now;
+    for (j = m->jobs; j && kind == PROVISION_REMOVE; j = j->next)
+        if (j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env))
+            way &= gives_way(m, now, j);
+    if (kind == PROVISION_STOP)
+        end_waiting_start(m, env);
 
     vi_time asked_since = kind == PROVISION_STOP && force ? make_way_for_force(m, env) : 0;
     if (!(j = provision_job_place(m, env, way, why, cap, &err)))
         return err;
-    m->due = now;
     j->used = true;
     j->kind = kind;
     j->id = *id;
@@ -85,7 +96,7 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
 
 void provision_order_ignore_absent(struct provision *m, const struct vi_id *id)
 {
-    for (struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++)
+    for (struct provision_job *j = m->jobs; j; j = j->next)
         if (j->used && vi_id_equal(&j->id, id))
             j->ignores_absent = true;
 }

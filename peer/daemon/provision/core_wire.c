@@ -8,7 +8,8 @@
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 
-enum { KIND_QUESTION = 1, KIND_ANSWER, KIND_JOB = 4 }; /* 3: peer/common/keeper/record.c */
+/* 3: peer/common/keeper/record.c */
+enum { KIND_QUESTION = 1, KIND_ANSWER, KIND_JOB = 4, KIND_WAITING };
 
 struct stored_job {
     struct provision_job is;
@@ -121,6 +122,31 @@ static const struct codec spec_codec = CODEC(provision_spec, CODEC_UNBOUNDED, F_
     F_UINT(provision_spec, on_reboot, HV_ACT_PRESERVE),
     F_UINT(provision_spec, on_crash, HV_ACT_PRESERVE),
     F_ANY(provision_spec, source)));
+
+static const struct codec waiting_codec = CODEC(provision_job, PROVISION_RECORD_MAX, F_TUPLE(
+    F_CONST(KIND_WAITING),
+    F_RANGE(provision_job, kind, PROVISION_MAKE, PROVISION_START),
+    F_BYTES(provision_job, id),
+    F_BYTES(provision_job, env),
+    F_TEXT(provision_job, name),
+    F_RANGE(provision_job, turn.tries, 1, INT32_MAX),
+    F_CLAMPED(provision_job, turn.since_wall, INT64_MAX / 4),
+    F_WHEN(provision_job, kind, IS(PROVISION_MAKE),
+        F_BOOL(provision_job, fresh),
+        F_UINT(provision_job, least, PROVISION_GUESTS + 1),
+        F_STRUCT(provision_job, spec, spec_codec),
+        F_BOOL(provision_job, spec.cluster),
+        F_LIST(provision_job, item, n, F_TUPLE(
+            F_UINT(provision_job, item[0].number, PROVISION_GUESTS),
+            F_BOOL(provision_job, item[0].head),
+            F_NIL_IF_ZERO(provision_job, item[0].host, F_BYTES(provision_job, item[0].host))))),
+    F_WHEN(provision_job, kind, IS(PROVISION_START),
+        F_BOOL(provision_job, ignores_absent),
+        F_TEXT(provision_job, turn.nodes_in),
+        F_LIST(provision_job, turn.request.at.on, turn.request.at.n, F_TUPLE(
+            F_BYTES(provision_job, turn.request.at.on[0].host),
+            F_UINT(provision_job, turn.request.at.on[0].nodes, PROVISION_GUESTS)))),
+    F_LATER));
 /* clang-format on */
 
 int provision_spec_encode(const struct provision_spec *s, uint8_t *out, size_t cap)
@@ -171,6 +197,9 @@ int provision_answer_decode(struct provision_answer *a, const uint8_t *data, siz
 
 int provision_job_encode(const struct provision_job *j, uint8_t *out, size_t cap)
 {
+    if (j->phase == JOB_WAITING)
+        return codec_encode(&waiting_codec, j, out, cap);
+
     struct stored_job s = {*j, j->phase == JOB_RUNNING, j->spec.hvm, j->spec.n_disks};
     for (unsigned i = 0; i < j->spec.n_disks; i++)
         s.sized |= j->spec.sectors[i] > 0;
@@ -192,10 +221,29 @@ static int fill_items(struct provision_job *j)
     return 0;
 }
 
+/* While it waits, only a host that a person has chosen is known. */
+static int complete_waiting(struct provision_job *j)
+{
+    char why[PROVISION_WHY];
+    if (j->kind == PROVISION_MAKE &&
+        (!j->n || provision_spec_check(&j->spec, why, sizeof why) || fill_items(j)))
+        return VI_EPROTO;
+
+    for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        t->fixed = t->placed;
+        t->done = false;
+    }
+    j->phase = JOB_WAITING;
+    return 0;
+}
+
 int provision_job_decode(struct provision_job *j, const uint8_t *data, size_t len)
 {
     struct stored_job s;
     char why[PROVISION_WHY];
+    if (!codec_decode(&waiting_codec, j, data, len))
+        return complete_waiting(j);
+
     memset(j, 0, sizeof *j);
     if (codec_decode(&job_codec, &s, data, len) || (s.sized && s.n_sizes != s.is.spec.n_disks) ||
         provision_spec_check(&s.is.spec, why, sizeof why) || fill_items(&s.is))

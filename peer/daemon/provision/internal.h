@@ -45,15 +45,18 @@ struct host_search {
     struct provision_loads loads;
 };
 
+#define PROVISION_SEARCHES (2 * PROVISION_JOBS)
+#define PROVISION_CLOSINGS 64 /* many jobs that wait may be cancelled at once */
+
 struct provision_daemon {
     struct provision *core;
-    struct host_search search[PROVISION_JOBS];
+    struct host_search search[PROVISION_SEARCHES];
     vi_time invites_from;     /* this host passes no invitation on before */
     double snapshot_pct;      /* the CPU that was promised when the policy last evaluated */
     struct making *reserving; /* the list of orders that wait for their names: rpc.c */
     bool counts_again;        /* an environment has changed since its guests were counted */
     unsigned next_closing;
-    struct env_closing closing[PROVISION_JOBS];
+    struct env_closing closing[PROVISION_CLOSINGS];
     struct left_disk left[DISKS_MAX];
     unsigned sweeping; /* of `left`, disks that are being removed just now */
     vi_time next_sweep;
@@ -73,6 +76,13 @@ int provision_search(void *daemon, const struct provision_search *q,
 unsigned provision_domains(void *daemon, const struct vi_id *env,
                            struct provision_domain out[PROVISION_DOMAINS]);
 bool provision_domain_of(void *daemon, const struct vi_id *host, char domain[PROVISION_DOMAIN]);
+
+/* place/turn.c: its hooks `is_job`, `wish`, `verdict` and `wall` */
+bool provision_is_job(void *daemon, const struct vi_id *env);
+void provision_wish(void *daemon, const struct vi_id *env, const struct turn_request *r,
+                    const char *domain);
+void provision_verdict(void *daemon, const struct vi_id *env, struct provision_verdict *out);
+vi_time provision_wall(void *daemon);
 
 /* visitors.c */
 /* Is it an invitation, which a member passes on? Then this host follows it. */

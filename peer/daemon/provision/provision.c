@@ -25,6 +25,9 @@
 #define CLOSE_SOON  (15 * VI_SEC)   /* a host takes part for 10 s after its last guest has left */
 #define CLOSE_EVERY (500 * VI_MSEC) /* how often it is tried */
 
+_Static_assert(PROVISION_WAITING >= ENV_MAX, "all environments may wait");
+_Static_assert(ENV_RUN_TIME_MAX == TURN_RUN_TIME_MAX, "the queue takes any `run-time`");
+
 /* ---- the core's questions ---- */
 
 static enum store_kind store_kind_of(enum provision_record kind)
@@ -228,6 +231,10 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .domains = provision_domains,
                                        .is_abroad = provision_domain_of,
                                        .made_abroad = made_abroad,
+                                       .is_job = provision_is_job,
+                                       .wish = provision_wish,
+                                       .verdict = provision_verdict,
+                                       .wall = provision_wall,
                                        .rules = places_rules_of,
                                        .hosts = hosts,
                                        .others = others,
@@ -477,7 +484,8 @@ void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx)
 /* The environment's guests are gone or were never made, so its definition is removed, too. */
 static void close_env(struct daemon *d, const struct provision_effect *fx, vi_time most)
 {
-    struct env_closing *c = &d->provision->closing[d->provision->next_closing++ % PROVISION_JOBS];
+    struct env_closing *c =
+        &d->provision->closing[d->provision->next_closing++ % PROVISION_CLOSINGS];
     const struct env *e = envs_by_id(d, &fx->env);
     memset(c, 0, sizeof *c);
     if (!e)
@@ -546,7 +554,7 @@ static void perform(struct daemon *d, const struct provision_effect *fx)
 
 static void close_some(struct daemon *d, vi_time now)
 {
-    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
+    for (unsigned i = 0; i < PROVISION_CLOSINGS; i++) {
         struct env_closing *c = &d->provision->closing[i];
         const struct env *e = c->used && !c->over ? envs_by_id(d, &c->env) : NULL;
         char why[PROVISION_WHY] = "";
@@ -665,7 +673,7 @@ void provision_turn(struct daemon *d, vi_time now)
 vi_time provision_next_turn(const struct daemon *d)
 {
     vi_time t = host_recovered(d) ? provision_deadline(d->provision->core) : VI_NEVER;
-    for (unsigned i = 0; i < PROVISION_JOBS; i++)
+    for (unsigned i = 0; i < PROVISION_CLOSINGS; i++)
         if (d->provision->closing[i].used && !d->provision->closing[i].over &&
             daemon_now() + CLOSE_EVERY < t)
             t = daemon_now() + CLOSE_EVERY;
@@ -737,7 +745,7 @@ void provision_copies_left(struct daemon *d, const struct hv_description *guest,
 
 const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job)
 {
-    for (unsigned i = 0; i < PROVISION_JOBS; i++)
+    for (unsigned i = 0; i < PROVISION_CLOSINGS; i++)
         if (d->provision->closing[i].used && vi_id_equal(&d->provision->closing[i].job, job))
             return &d->provision->closing[i];
     return NULL;

@@ -153,6 +153,8 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     put_bool(w, "over", v->over && !waits);
     put_bool(w, "failed", v->over && !waits && failed);
     put_text(w, "why", v->err || !c ? v->why : c->why);
+    if (v->until_s)
+        put_uint(w, "until_s", v->until_s);
     put_uint(w, "done", v->done);
     put_uint(w, "total", v->n);
     put_text_if_any(w, "domain", v->site.domain);
@@ -208,7 +210,8 @@ void provision_do_env_job_cancel(struct daemon *d, struct rpc_call *call)
     int err = vi_id_parse(&id, text) ? VI_EINVAL
                                      : provision_cancel(d->provision->core, daemon_now(), &id);
     if (!rpc_failed(call, err,
-                    "only a job that makes guests can be cancelled, and only until it starts them"))
+                    "only a job that waits or makes guests can be cancelled, and only until it "
+                    "starts them"))
         rpc_answer_nothing(call);
 }
 

@@ -13,6 +13,7 @@
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/provision/core_internal.h"
+#include "peer/daemon/queue/queue.h"
 
 #define INVITED_FOR (15 * VI_SEC)
 #define INVITE_GAP  (100 * VI_MSEC) /* however often other domains ask */
@@ -83,6 +84,31 @@ static unsigned count_hosts(struct daemon *d, const struct env *e,
     return all;
 }
 
+/* Those on which the queue keeps CPUs for a job's nodes. */
+static unsigned planned_hosts(struct daemon *d, const struct env *e,
+                              struct provision_host out[PROVISION_HOSTS])
+{
+    struct vi_id of_node[TURN_NODES];
+    int nodes = queue_planned(d, &e->def.id, of_node);
+    unsigned n = 0;
+
+    _Static_assert(TURN_NODES <= PROVISION_HOSTS, "each node may have a host of its own");
+    for (int i = 0; i < nodes; i++)
+        if (n == 0 || !vi_id_equal(&out[n - 1].id, &of_node[i])) /* a host's nodes are in a row */
+            out[n++] = (struct provision_host){.id = of_node[i]};
+    return n;
+}
+
+static unsigned best_hosts(struct daemon *d, const struct hv_description *node, unsigned nodes,
+                           struct provision_host out[PROVISION_HOSTS])
+{
+    unsigned n = provision_candidates(d, &(struct place_guest){node->target_kb, node->vcpus}, out);
+
+    while (n > nodes + SPARE_HOSTS || (n && out[n - 1].is.free_kb < node->target_kb))
+        n--;
+    return n;
+}
+
 static int invite(struct daemon *d, struct env *e, const struct provision_question *q,
                   struct provision_answer *a)
 {
@@ -96,10 +122,8 @@ static int invite(struct daemon *d, struct env *e, const struct provision_questi
     if (err)
         return err;
 
-    unsigned n = provision_candidates(d, &(struct place_guest){node.target_kb, node.vcpus}, hosts);
-    while (n > q->number + SPARE_HOSTS || (n && hosts[n - 1].is.free_kb < node.target_kb))
-        n--;
-    if (n == 0)
+    unsigned n = planned_hosts(d, e, hosts);
+    if (n == 0 && (n = best_hosts(d, &node, q->number, hosts)) == 0)
         return vi_fail(VI_EFULL, a->why, sizeof a->why, "its hosts lack the memory");
 
     pass_on(d, hosts, n, e);

@@ -1,6 +1,7 @@
 /* Jobs that make, start, stop or remove an environment's guests: the peer carries them out, and a
  * command shows how far they are. */
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/array.h"
@@ -10,6 +11,7 @@
 
 #define PROGRESS_WIDTH 79 /* of a terminal's line, without its last column */
 #define LINE           400
+#define DAY_S          86400
 
 /* The control socket's words for what a guest waits for, as they follow its name. */
 static const char *state_words(const char *state)
@@ -24,6 +26,20 @@ static const char *state_words(const char *state)
         if (!strcmp(state, words[i][0]))
             return words[i][1];
     return state;
+}
+
+static void say_waiting(const msgpack_object *job, char *out, size_t cap)
+{
+    time_t until_s = (time_t)cli_get_number(job, "until_s", 0), then = time(NULL) + until_s;
+    char when[32] = "";
+    struct tm tm;
+
+    if (until_s && localtime_r(&then, &tm))
+        strftime(when, sizeof when, until_s < DAY_S ? " until about %H:%M" : " until about %F",
+                 &tm);
+    snprintf(out, cap, "waiting for its turn%s", when);
+    if (cli_text(job, "why")[0])
+        vi_text_add(out, cap, ": %s", cli_text(job, "why"));
 }
 
 void cli_job_sentence(const msgpack_object *job, const char *kind, char *out, size_t cap)
@@ -48,7 +64,9 @@ void cli_job_sentence(const msgpack_object *job, const char *kind, char *out, si
     while (i < ARRAY_SIZE(words) && strcmp(key, words[i].key) != 0)
         i++;
 
-    if (i == ARRAY_SIZE(words))
+    if (!strcmp(phase, "waiting"))
+        say_waiting(job, out, cap);
+    else if (i == ARRAY_SIZE(words))
         snprintf(out, cap, "waiting for the hosts");
     else if (total > 0 && words[i].counted)
         snprintf(out, cap, "%.0f of %.0f guests %s", cli_get_number(job, "done", 0), total,
@@ -90,6 +108,9 @@ static void describe(const msgpack_object *job, char line[LINE])
     }
 
     cli_job_sentence(job, cli_text(job, "kind"), line, LINE);
+    if (cli_text_is(job, "phase", "waiting"))
+        return;
+
     for (const msgpack_object *g = NULL; cli_each(cli_get(job, "guests"), &g);)
         if (cli_get(g, "done") && !cli_is_true(g, "done") && (left_out || !add_guest(line, g)))
             left_out++;

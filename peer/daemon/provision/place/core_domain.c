@@ -126,7 +126,7 @@ bool provision_is_worth_leaving(const struct provision_job *j)
     struct place_site site;
 
     take_hosts(j, &site);
-    return j->away.site.kind == SITE_JOINED ||
+    return j->away.site.kind == SITE_JOINED || j->turn.has_come ||
            place_is_worth_visiting(&g, provision_count_nodes(j), j->away.home, &site);
 }
 
@@ -138,6 +138,15 @@ static bool may_leave(const struct provision *m, const struct provision_job *j)
            j->away.n_tried < PROVISION_DOMAINS;
 }
 
+static void follow_turn(struct provision_job *j)
+{
+    const char *domain = j->turn.verdict.domain;
+
+    memcpy(j->away.site.domain, domain, PROVISION_DOMAIN);
+    j->away.site.kind = domain[0] ? SITE_ROOMIER : SITE_HOME;
+    j->away.stage = domain[0] ? AWAY_CHOSEN : AWAY_NOT;
+}
+
 void provision_choose_domain(struct provision *m, struct provision_job *j)
 {
     struct provision_domain others[PROVISION_DOMAINS];
@@ -146,7 +155,9 @@ void provision_choose_domain(struct provision *m, struct provision_job *j)
     const struct provision_domain *best;
 
     j->away.stage = AWAY_NOT;
-    if (n == 0)
+    if (j->turn.has_come)
+        follow_turn(j);
+    if (n == 0 || j->turn.has_come)
         return;
 
     j->away.home = judge_home(j);
@@ -181,7 +192,8 @@ void provision_domain_failed(struct provision_job *j)
     if (!a->retries)
         return;
 
-    memcpy(a->tried[a->n_tried++], domain, sizeof domain);
+    if (a->n_tried < PROVISION_DOMAINS && !was_tried(j, domain)) /* a turn may lead there again */
+        memcpy(a->tried[a->n_tried++], domain, sizeof domain);
     memcpy(a->site.refuser, domain, sizeof domain);
     provision_say(a->site.refusal, j->why);
 }
@@ -201,7 +213,7 @@ static bool is_made_from(const struct provision_spec *s, const uint8_t hash[HV_H
 bool provision_orders_image(const struct provision *m, const struct vi_id *host,
                             const uint8_t hash[HV_HASH_SIZE])
 {
-    for (const struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++) {
+    for (const struct provision_job *j = m->jobs; j; j = j->next) {
         bool is_ordering = j->used && (j->phase == JOB_PLACING || j->phase == JOB_MAKING);
 
         for (const struct provision_item *t = j->item; is_ordering && t < j->item + j->n; t++)

@@ -1,5 +1,5 @@
-/* Chooses a host for each guest of a job, as policy/place.h ranks them. Only memory and rules keep
- * a guest from a host. Pure; see core.h. */
+/* Chooses a host for each guest of a job, as its turn says, or else as policy/place.h ranks them.
+ * Only memory and rules keep a guest from a host. Pure; see core.h. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>
@@ -49,6 +49,26 @@ static bool is_better(const struct provision_job *j, const struct provision_job_
     struct place_guest g = guest_of(j);
 
     return place_is_better(&g, &a, &b);
+}
+
+/* Does the job's turn keep CPUs there for one more node? A head leaves the nodes their memory. */
+static bool suits_turn(const struct provision_job *j, const struct provision_item *t,
+                       const struct provision_job_host *h)
+{
+    const struct turn_place *p = provision_turn_place(j);
+    if (!p)
+        return false;
+
+    uint64_t seats = vi_excess(turn_place_nodes_on(p, &h->h.id), with_planned(j, h).planned);
+    return t->head ? left_kb(j, h) >= (seats + 1) * j->spec.kb : seats > 0;
+}
+
+static bool is_preferred(const struct provision_job *j, const struct provision_item *t,
+                         const struct provision_job_host *h, const struct provision_job_host *to)
+{
+    bool suits = suits_turn(j, t, h);
+
+    return suits == suits_turn(j, t, to) ? is_better(j, h, to) : suits;
 }
 
 /* Returns the rule that keeps the guest from that host, or NULL. Rules look at the places of this
@@ -101,7 +121,7 @@ static bool place(const struct provision *m, struct provision_job *j, struct pro
             policy_rule_text(against, rule);
             continue;
         }
-        if (!best || is_better(j, h, best))
+        if (!best || is_preferred(j, t, h, best))
             best = h;
     }
     if (!best)
@@ -197,7 +217,8 @@ static int look_at_hosts(struct provision *m, struct provision_job *j, const cha
                          char why[PROVISION_WHY])
 {
     static struct provision_host h[PROVISION_HOSTS];
-    const struct provision_search s = {j->id, j->env, &j->spec, provision_count_nodes(j), domain};
+    const struct provision_search s = {
+        j->id, j->env, &j->spec, provision_count_nodes(j), domain, provision_turn_place(j)};
     int n = m->cfg.hooks.candidates(m->cfg.hooks.arg, &s, h, why);
     if (n < 0)
         return n;

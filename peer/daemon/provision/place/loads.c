@@ -124,6 +124,32 @@ unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
     return n;
 }
 
+/* A full list loses the last host that isn't in the place. */
+static void add_host(struct provision_loads *l, const struct turn_place *p, struct provision_host h)
+{
+    unsigned at = l->n;
+
+    for (unsigned i = 0; i < l->n; i++) {
+        if (vi_id_equal(&l->host[i].id, &h.id))
+            return;
+        if (l->n == PROVISION_HOSTS && !turn_place_nodes_on(p, &l->host[i].id))
+            at = i;
+    }
+    if (at < PROVISION_HOSTS)
+        l->host[at] = h;
+    l->n += l->n < PROVISION_HOSTS;
+}
+
+void provision_add_place(struct provision_loads *l, const struct turn_place *p)
+{
+    struct policy_load own = own_load(l->d);
+    struct gossip_member m;
+
+    for (size_t pos = 0; gossip_member_next(l->d->gossip, &pos, &m);)
+        if (turn_place_nodes_on(p, &m.id))
+            add_host(l, p, m.self ? of_load(&m.id, &own) : (struct provision_host){.id = m.id});
+}
+
 /* A witness's summary is no load, and says all that there is to say. */
 static bool has_said_load(const struct daemon *d, vi_time now, const struct vi_id *host)
 {

@@ -29,5 +29,7 @@ void provision_snapshot(struct daemon *d);
 /* Is it paused until its first start, and unknown to the policy? The policy shall first see it
  * running, since it would overlook the start until its next full evaluation. */
 bool provision_is_unstarted(struct daemon *d, const struct hv_guest *g);
+/* Adds the members of a job's place that the list lacks. Their loads are yet to be asked for. */
+void provision_add_place(struct provision_loads *l, const struct turn_place *p);
 
 #endif

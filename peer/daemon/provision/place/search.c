@@ -66,7 +66,7 @@ static struct host_search *search_of(struct daemon *d, const struct provision_se
 {
     struct host_search *all = d->provision->search, *s = all;
 
-    for (unsigned i = 0; i < PROVISION_JOBS && !vi_id_equal(&s->job, &q->job); i++)
+    for (unsigned i = 0; i < PROVISION_SEARCHES && !vi_id_equal(&s->job, &q->job); i++)
         if (vi_id_equal(&all[i].job, &q->job) || all[i].polled < s->polled)
             s = &all[i];
     if (!vi_id_equal(&s->job, &q->job) || strcmp(s->domain, q->domain) != 0 ||
@@ -84,7 +84,7 @@ static struct host_search *waiting(struct daemon *d, const struct vi_id *subject
 {
     struct host_search *all = d->provision->search;
 
-    for (struct host_search *s = all; s < all + PROVISION_JOBS; s++)
+    for (struct host_search *s = all; s < all + PROVISION_SEARCHES; s++)
         if (vi_id_equal(&s->loads.subject, subject))
             return s;
     return NULL;
@@ -109,9 +109,14 @@ static void ask_loads(struct host_search *s)
     s->stage = provision_ask_loads(&s->loads) ? SEARCH_OVER : SEARCH_ASKS;
 }
 
-static void search_at_home(struct daemon *d, struct host_search *s, const struct provision_spec *g)
+static void search_at_home(struct daemon *d, struct host_search *s,
+                           const struct provision_search *q)
 {
-    s->loads.n = provision_candidates(d, &(struct place_guest){g->kb, g->vcpus}, s->loads.host);
+    const struct place_guest g = {q->spec->kb, q->spec->vcpus};
+
+    s->loads.n = provision_candidates(d, &g, s->loads.host);
+    if (q->place)
+        provision_add_place(&s->loads, q->place);
     if (s->loads.n == 1 && vi_id_equal(&s->loads.host[0].id, &d->me.id))
         s->stage = SEARCH_OVER;
     else
@@ -240,7 +245,7 @@ int provision_search(void *daemon, const struct provision_search *q,
     struct host_search *s = search_of(daemon, q);
 
     if (s->stage == SEARCH_NEW && !q->domain[0])
-        search_at_home(daemon, s, q->spec);
+        search_at_home(daemon, s, q);
     else if (s->stage == SEARCH_NEW)
         s->stage = SEARCH_FETCHES;
     if (s->stage == SEARCH_FETCHES)

@@ -16,7 +16,7 @@ static void set_up(void)
     m->loaded = true;
     g = &m->guest[0];
     *g = (struct provision_guest){.used = true, .phase = PHASE_MADE, .is.len = 1};
-    j = &m->job[0];
+    j = provision_job_add(m);
     *j = (struct provision_job){.used = true,
                                 .kind = PROVISION_MAKE,
                                 .phase = JOB_PLACING,
@@ -79,7 +79,20 @@ static void many_questions(void)
 }
 static void two_jobs(void)
 {
-    m->job[PROVISION_JOBS - 1] = *j;
+    struct provision_job *second = provision_job_add(m);
+
+    *second = *j;
+    second->next = NULL;
+}
+static void waits_unnoted(void)
+{
+    j->phase = JOB_WAITING;
+}
+static void waits_with_lock(void)
+{
+    j->phase = JOB_WAITING;
+    j->turn.is_noted = true;
+    j->lock.n = 1;
 }
 static void never_again(void)
 {
@@ -97,6 +110,8 @@ static const struct {
     {wiped, "a guest is made of disks that were removed"},
     {fetches, "a guest's images are fetched, and it is not asked for"},
     {twice, "a guest is known twice"},
+    {waits_unnoted, "a job waits, and a restart would forget it"},
+    {waits_with_lock, "a job waits for its turn, and keeps others from the lock"},
     {not_written, "guests are made for a job that a restart would forget"},
     {no_host, "a guest is to be made or set, and it has no host"},
     {not_planned, "a host's planned guests are not those that are placed there"},

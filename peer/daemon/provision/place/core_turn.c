@@ -1,0 +1,199 @@
+/* Lets the order for an environment with a `run-time` wait for its turn (policy/turns/turns.h).
+ *
+ * A MAKE waits after its census, and a START after it has found the nodes. It has a record then,
+ * and no lock. Anything may have happened by the time that its turn comes, so it begins again, and
+ * passes this point. The wish is repeated until the job is over, which keeps the CPUs for it. Pure;
+ * see core.h. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+#define WISH_EVERY (200 * VI_MSEC)
+#define NEVER_MOST (30 * VI_SEC) /* later, the hosts that it would fit may only be away */
+#define ANSWER_DUE (5 * VI_SEC)  /* until then, a missing answer is worth no word */
+
+_Static_assert(PROVISION_GUESTS <= TURN_NODES, "a place has all nodes");
+
+/* ---- who waits ---- */
+
+/* Further nodes join those that exist, and a person's choice of a host is followed. */
+static bool describe_making(const struct provision_job *j, struct turn_request *r)
+{
+    *r = (struct turn_request){TURN_WISH_MAKE, .nodes = provision_count_nodes(j),
+                               .vcpus = j->spec.vcpus, .kb = j->spec.kb};
+    for (unsigned i = 1; i <= PROVISION_GUESTS; i++)
+        if (j->census.taken[i])
+            return false;
+    return r->nodes && !j->item[j->n - 1].fixed;
+}
+
+/* A job of which a node runs has its turn already. */
+static bool describe_start(const struct provision *m, const struct provision_job *j,
+                           struct turn_request *r, char domain[PROVISION_DOMAIN])
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+
+    *r = (struct turn_request){.kind = TURN_WISH_START};
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        if (!t->head && t->state == GUEST_RUNNING)
+            return false;
+        if (t->head || t->done)
+            continue;
+
+        if (!r->at.n && h->is_abroad)
+            (void)h->is_abroad(h->arg, &t->host, domain);
+        turn_place_add(&r->at, &t->host);
+    }
+    return r->at.n > 0;
+}
+
+static bool is_job(const struct provision *m, const struct provision_job *j)
+{
+    return m->cfg.hooks.is_job && m->cfg.hooks.is_job(m->cfg.hooks.arg, &j->env);
+}
+
+static void fail(struct provision *m, struct provision_job *j, const char *why)
+{
+    provision_job_over(m, j, VI_EREFUSED, why);
+}
+
+static void begin_waiting(struct provision *m, vi_time now, struct provision_job *j)
+{
+    struct provision_turn *t = &j->turn;
+
+    if (t->tries++ == 0) {
+        t->since = now;
+        t->since_wall = m->cfg.hooks.wall(m->cfg.hooks.arg);
+    }
+    t->again = j->since = now;
+    j->phase = JOB_WAITING;
+    j->err = 0;
+    j->why[0] = '\0';
+
+    provision_unlock(m, j);
+    if (provision_job_write(m, j))
+        fail(m, j, "this host can't note in its state folder that it waits: is the disk full?");
+    else
+        provision_turn_tick(m, now, j);
+}
+
+bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_job *j)
+{
+    struct turn_request r;
+    char domain[PROVISION_DOMAIN] = "";
+    bool takes_turn = j->kind == PROVISION_MAKE
+                          ? describe_making(j, &r)
+                          : j->kind == PROVISION_START && describe_start(m, j, &r, domain);
+
+    if (!takes_turn || !is_job(m, j)) {
+        provision_turn_end(m, j);
+        return false;
+    }
+    if (j->turn.has_come)
+        return false;
+
+    j->turn.request = r;
+    memcpy(j->turn.nodes_in, domain, sizeof domain);
+    begin_waiting(m, now, j);
+    return true;
+}
+
+/* ---- the wish ---- */
+
+/* A job waits a second time only after another domain has let it down. */
+static void wish(struct provision *m, vi_time now, struct provision_job *j)
+{
+    struct provision_turn *t = &j->turn;
+
+    memcpy(&t->request.attempt, j->id.b, sizeof t->request.attempt);
+    t->request.attempt += t->tries;
+    t->request.was_refused = t->tries > 1;
+    t->request.waited_s = (uint32_t)((now - t->since) / VI_SEC);
+    m->cfg.hooks.wish(m->cfg.hooks.arg, &j->env, &t->request, t->nodes_in);
+}
+
+void provision_turn_end(struct provision *m, struct provision_job *j)
+{
+    if (j->turn.request.kind == TURN_WISH_NONE)
+        return;
+
+    j->turn.request.kind = TURN_WISH_NONE;
+    j->turn.has_come = false;
+    m->cfg.hooks.wish(m->cfg.hooks.arg, &j->env, &j->turn.request, "");
+}
+
+/* ---- waiting ---- */
+
+static void stop_waiting(struct provision *m, vi_time now, struct provision_job *j)
+{
+    j->why[0] = '\0';
+    if (provision_jobs_at_work(m, true) >= PROVISION_JOBS) {
+        provision_say(j->why, "this host is making or starting other jobs' nodes");
+        return;
+    }
+
+    if (j->kind == PROVISION_MAKE) {
+        provision_job_anew(now, j);
+    } else {
+        provision_job_forget(m, j); /* from here on, a restart repeats the order */
+        provision_order_look(now, j);
+    }
+    j->turn.has_come = true;
+}
+
+static void heed_verdict(struct provision *m, vi_time now, struct provision_job *j)
+{
+    struct provision_turn *t = &j->turn;
+    const struct turn_verdict *v = &t->verdict.is;
+    char why[PROVISION_WHY];
+
+    m->cfg.hooks.verdict(m->cfg.hooks.arg, &j->env, &t->verdict);
+    if (v->is == TURN_HAS_COME) {
+        stop_waiting(m, now, j);
+    } else if (v->is == TURN_NEVER_FITS && now - t->since < NEVER_MOST) {
+        snprintf(why, sizeof why, "%s can never have its turn: %s", j->name, t->verdict.why);
+        fail(m, j, why);
+    } else if (v->why != TURN_WHY_UNANSWERED || now - j->since > ANSWER_DUE) {
+        provision_say(j->why, t->verdict.why);
+    }
+}
+
+void provision_turn_tick(struct provision *m, vi_time now, struct provision_job *j)
+{
+    if (j->turn.request.kind == TURN_WISH_NONE || now < j->turn.again)
+        return;
+
+    j->turn.again = now + WISH_EVERY;
+    wish(m, now, j);
+    if (j->phase != JOB_WAITING)
+        return;
+
+    if (provision_has_lost_env(m, now, j))
+        fail(m, j, "the environment was removed meanwhile");
+    else if (is_job(m, j))
+        heed_verdict(m, now, j);
+    else if (m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env))
+        stop_waiting(m, now, j); /* its `run-time` was taken off */
+}
+
+void provision_turn_resume(struct provision *m, vi_time now, struct provision_job *j)
+{
+    vi_time waited = m->cfg.hooks.wall(m->cfg.hooks.arg) - j->turn.since_wall;
+
+    j->turn.since = now - (waited > 0 ? waited : 0);
+    j->turn.is_noted = true;
+    if (j->kind == PROVISION_MAKE)
+        (void)describe_making(j, &j->turn.request);
+    else
+        j->turn.request.kind = TURN_WISH_START;
+}
+
+/* ---- its place ---- */
+
+const struct turn_place *provision_turn_place(const struct provision_job *j)
+{
+    return j->turn.has_come ? &j->turn.verdict.is.place : NULL;
+}
