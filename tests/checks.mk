@@ -19,7 +19,7 @@ NET_SLOW := $(patsubst %,tests/net/test_%.py, \
     envmove examples failover_capacity fair federation flood freeze full_host gains grants guarantees guest_apply guest_set images \
     isolation keys large leftovers locks made_abroad manual many nat off offers omissions one_guest operations own_file owners \
     protect_changes protect_off protected_originals quota rates record recovery release repeated replicas restarts retire rules same_env second_site \
-    selftest sequences shared shutdown_order sleep snapshots_failover spread stalls start_order threads transient undecided \
+    selftest sequences shared shutdown_order sleep snapshots_failover spread stalls start_order threads transient turns undecided \
     verdict verify vlans whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow

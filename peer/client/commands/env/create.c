@@ -493,6 +493,8 @@ const struct cli_command cli_env_create_commands[] = {
              "start` or a reboot of the host.\n"
              "Guests start in the order that `violin guest set` has given them, and those with "
              "`--autostart no` stay off. So do those from `violin guest create` and clones.\n"
+             "A job first waits for its turn, as `violin queue` shows. That goes on without the "
+             "command, and after a restart.\n"
              "A protected guest that is off on an absent host is started on its standby.",
      .options = start_options,
      .fails = "guests are out of reach, or could not be started",
