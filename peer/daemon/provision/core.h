@@ -35,7 +35,6 @@
 #include "peer/base/clock.h"
 #include "peer/common/keeper/keeper.h"
 #include "policy/policy.h"
-#include "policy/turns/turns.h"
 #include "xen/disks/disk.h"
 #include "xen/hypervisor.h"
 

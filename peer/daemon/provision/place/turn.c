@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 
-#include "peer/daemon/federation/record.h"
 #include "peer/daemon/queue/queue.h"
 
 bool provision_is_job(void *daemon, const struct vi_id *env)
