@@ -92,6 +92,51 @@ static void nobody_gets_more_than_it_wants(void **state)
     sim_model_free(m);
 }
 
+static void a_parked_guest_uses_only_its_cap(void **state)
+{
+    (void)state;
+    struct sim_model *m = host(1, 2048);
+    struct sim_guest *parked = guest(m, 1, 256, 100), *other = guest(m, 2, 256, 100);
+    struct hv_guest seen;
+
+    assert_int_equal(sim_model_set_sched(m, parked, 256, 40), 0);
+    assert_int_equal(sim_model_change(m, parked, HV_SET_PARKED, 1), 0);
+    sim_model_advance(m, 1000 + 10 * VI_SEC);
+    sim_guest_view(parked, &seen);
+    assert_true(seen.parked);
+    assert_int_equal(seen.cap, 40);
+    assert_int_equal(seen.cpu_time_ns, 100000000);
+    assert_int_equal(other->cpu_time_ns, 9900000000ull);
+
+    assert_int_equal(sim_model_change(m, parked, HV_SET_PARKED, 0), 0);
+    sim_model_advance(m, 1000 + 20 * VI_SEC);
+    assert_int_equal(parked->cpu_time_ns, 4100000000ull);
+    sim_model_free(m);
+}
+
+static void parking_is_a_lease(void **state)
+{
+    (void)state;
+    struct sim s = {.model = host(1, 2048)};
+    struct sim_guest *g = guest(s.model, 1, 256, 100);
+
+    for (enum hv_peer peer = HV_PEER_ACTS; peer <= HV_PEER_GONE; peer++) {
+        assert_int_equal(sim_model_change(s.model, g, HV_SET_PARKED, 1), 0);
+        sim_op_peer(&s.hv, peer);
+        assert_int_equal(g->parked, peer == HV_PEER_ACTS);
+    }
+
+    sim_model_send(g);
+    assert_int_equal(sim_model_change(s.model, g, HV_SET_PARKED, 1), 0);
+    assert_int_equal(sim_model_suspend(s.model, g), 0);
+    assert_int_equal(g->parked, 0);
+
+    sim_wake(g, HV_AWAKE_LASTS);
+    assert_int_equal(sim_park(g, 1, HV_AWAKE_LASTS - 1), VI_EAGAIN);
+    assert_int_equal(sim_park(g, 1, HV_AWAKE_LASTS), 0);
+    sim_model_free(s.model);
+}
+
 static void the_balloon_follows_its_target(void **state)
 {
     (void)state;
@@ -338,6 +383,8 @@ int main(void)
         cmocka_unit_test(weights_divide_the_cpu),
         cmocka_unit_test(guests_share_what_dom0_leaves),
         cmocka_unit_test(nobody_gets_more_than_it_wants),
+        cmocka_unit_test(a_parked_guest_uses_only_its_cap),
+        cmocka_unit_test(parking_is_a_lease),
         cmocka_unit_test(the_balloon_follows_its_target),
         cmocka_unit_test(reports_tell_what_the_guest_feels),
         cmocka_unit_test(a_move_conserves_the_guest),
