@@ -8,7 +8,8 @@
 /* How many bytes the UTF-8 character at s has (RFC 3629), of at most n; 0 if there is none. */
 size_t vi_utf8(const char *s, size_t n);
 bool vi_text_is_utf8(const char *s);
-void vi_text_make_utf8(char *s);          /* other bytes become `?` */
+#define VI_NOT_UTF8 "is not a text in UTF-8: save it in that encoding" /* follows a file's name */
+void vi_text_make_utf8(char *s);                                       /* other bytes become `?` */
 bool vi_text_is_printable(const char *s); /* ASCII without control characters */
 void vi_text_make_printable(char *s);     /* other bytes become `?` */
 

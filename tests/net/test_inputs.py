@@ -77,7 +77,7 @@ def downloads_that_failed():
 def repeated_options_and_encodings():
     """keys and name servers add up, also in a file; of other options the last counts, with a warning"""
     text = "#cloud-config\nusers: [{name: deploy}]\n"
-    keys = f"--ssh-key {file('a.pub', KEYS[0].encode('utf-16'))} --ssh-key {file('b.pub', KEYS[1])}"
+    keys = f"--ssh-key {file('a.pub', KEYS[0].encode('utf-8-sig'))} --ssh-key {file('b.pub', KEYS[1])}"
     out = said(f"env create team --memory 96 {CLOUD} {keys} --user-data {file('gz', gzip.compress(text.encode()))} "
                "--network 10.9.0.16/28 --dns 10.9.1.1 --dns 10.9.1.2")
     assert "`96` is ignored" in out and "opens no account" in out and out.count("warning") == 2, out
@@ -88,6 +88,15 @@ def repeated_options_and_encodings():
     assert "as the file says" in apply(
         "name = team\nguests = 1\nmemory = 64\ncloud = debian\nssh-key = {a.pub, b.pub}\nuser-data = gz\n"
         "network = 10.9.0.16/28\ndns = 10.9.1.1\ndns = 10.9.1.2\n")
+
+
+@test
+def other_encodings_are_refused():
+    for encoding in "utf-16", "latin-1":
+        path = file("foreign", "# B\u00fcro\nname = 'web'\n".encode(encoding))
+        for option in "--ssh-key", "--user-data":
+            assert "not a text in UTF-8" in said(f"env create foreign {CLOUD} {option} {path}", 2)
+        assert "not a text in UTF-8" in said(f"guest apply {path}", 1)
 
 
 @test

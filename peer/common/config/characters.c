@@ -1,9 +1,6 @@
 /* The tables of odd characters. See characters.h. */
 #include "peer/common/config/characters.h"
 
-#include <stdbool.h>
-#include <stdint.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/array.h"
@@ -52,37 +49,4 @@ size_t config_odd_minus(const char *p, size_t len)
         {"\u2212", '-'}, {"\u2010", '-'}, {"\u2011", '-'}, {"\u2013", '-'}};
     char plain;
     return find(minus, ARRAY_SIZE(minus), p, len, &plain);
-}
-
-static size_t put_utf8(char *out, uint32_t c)
-{
-    size_t n = c < 0x80 ? 1 : c < 0x800 ? 2 : c < 0x10000 ? 3 : 4;
-    for (size_t i = n; i-- > 1; c >>= 6)
-        out[i] = (char)(0x80 | (c & 0x3f));
-    out[0] = (char)(n == 1 ? c : (0xf00U >> n & 0xf0) | c);
-    return n;
-}
-
-char *config_from_utf16(const char *text, size_t len, size_t *out_len)
-{
-    const uint8_t *p = (const uint8_t *)text;
-    bool little = len >= 2 && p[0] == 0xff && p[1] == 0xfe,
-         big = len >= 2 && p[0] == 0xfe && p[1] == 0xff;
-    char *out = little || big ? malloc(len / 2 * 3 + 1) : NULL;
-    uint32_t high = 0;
-    size_t n = 0;
-    for (size_t i = 2; out && i + 1 < len; i += 2) {
-        uint32_t c = (uint32_t)(p[i + little] << 8 | p[i + big]);
-        if (c >= 0xd800 && c < 0xdc00) { /* the first half of a character */
-            high = c;
-            continue;
-        }
-        if (high && c >= 0xdc00 && c < 0xe000)
-            c = 0x10000 + ((high & 0x3ff) << 10 | (c & 0x3ff));
-        high = 0;
-        n += put_utf8(out + n, c);
-    }
-    if (out)
-        *out_len = n;
-    return out;
 }

@@ -12,8 +12,4 @@ size_t config_odd_quote(const char *p, size_t len, char *kind);
 /* A minus sign or a dash. */
 size_t config_odd_minus(const char *p, size_t len);
 
-/* Returns a text in UTF-16 as one in UTF-8, which the caller frees, and its length. Returns NULL,
- * and leaves *out_len alone, if the text doesn't begin with UTF-16's byte-order mark. */
-char *config_from_utf16(const char *text, size_t len, size_t *out_len);
-
 #endif

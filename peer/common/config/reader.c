@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/common/config/characters.h"
 #include "peer/common/config/config.h"
 
@@ -319,8 +320,6 @@ static enum token read_token(struct reader *r)
     r->token_line = r->line;
     if (r->at == r->end)
         return r->token = END;
-    if (*r->at == '\0')
-        return r->token = bad(r, r->line, "this is not a text file");
     if (strchr("={},", *r->at) || *r->at == '+' || (r->close == ']' && *r->at == ']')) {
         r->sign = *r->at;
         r->at += *r->at == '+' ? 2 : 1;
@@ -560,6 +559,11 @@ static int read_setting(struct reader *r)
 static int read_all(struct reader *r)
 {
     r->line = 1;
+    if (memchr(r->at, '\0', (size_t)(r->end - r->at))) {
+        (void)bad(r, r->line, "this file " VI_NOT_UTF8);
+        return VI_EINVAL;
+    }
+
     r->line_end = memchr(r->at, '\n', (size_t)(r->end - r->at)) ? '\n' : '\r';
     if (r->end - r->at >= 3 && !memcmp(r->at, "\ufeff", 3)) /* a byte-order mark */
         r->at += 3;
@@ -578,10 +582,7 @@ static int read_all(struct reader *r)
 
 int config_read(const struct config_form *form, const char *text, size_t len, char *why, size_t cap)
 {
-    char *plain = config_from_utf16(text, len, &len);
-    const char *from = plain ? plain : text;
-    struct reader r = {.form = form, .at = from, .end = from + len, .why = why, .cap = cap};
-    int err = read_all(&r);
-    free(plain);
-    return err;
+    struct reader r = {.form = form, .at = text, .end = text + len, .why = why, .cap = cap};
+
+    return read_all(&r);
 }

@@ -11,14 +11,13 @@
 #include "peer/base/text.h"
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
-#include "peer/common/config/characters.h"
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
-#define FILE_MOST       (2 * ENVFILE_USER_DATA + 2) /* in UTF-16 */
+#define FILE_MOST       (ENVFILE_USER_DATA + sizeof BYTE_ORDER_MARK)
 
 struct text {
     size_t len; /* above FILE_MOST: there was more */
-    char bytes[2 * FILE_MOST];
+    char bytes[FILE_MOST + 2];
 };
 
 /* No shell has replaced a ~ in an environment's file, or behind `--ssh-key=`. */
@@ -57,16 +56,9 @@ static bool gunzip(struct text *t)
     return status == 0 || t->len > FILE_MOST;
 }
 
-/* Undoes what editors and shells on Windows do. */
-static void make_plain(struct text *t)
+/* Editors on Windows begin a file with it. */
+static void drop_byte_order_mark(struct text *t)
 {
-    char *utf8 = t->len > FILE_MOST ? NULL : config_from_utf16(t->bytes, t->len, &t->len);
-
-    if (utf8)
-        memcpy(t->bytes, utf8, t->len);
-    free(utf8);
-    t->bytes[t->len] = '\0';
-
     if (!strncmp(t->bytes, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK))) {
         t->len -= strlen(BYTE_ORDER_MARK);
         memmove(t->bytes, t->bytes + strlen(BYTE_ORDER_MARK), t->len + 1);
@@ -90,12 +82,15 @@ static int add_text(const char *key, const char *name, const char *beside, char 
     if (t.len > 2 && !memcmp(t.bytes, "\x1f\x8b", 2) && !gunzip(&t))
         return cli_usage("gzip can't unpack the file `%s` for `%s`: is it cut short?", path, key);
 
-    make_plain(&t);
+    t.bytes[t.len] = '\0';
+    drop_byte_order_mark(&t);
     if (t.len > most || !vi_text_item(all, most + 1, "\n", "%s", t.bytes))
         return cli_usage("the file `%s` for `%s` is too long: use at most %zu bytes of text in all",
                          path, key, most);
-    if (t.len == 0 || strlen(t.bytes) != t.len)
-        return cli_usage("the file `%s` for `%s` is empty or no text: name another", path, key);
+    if (t.len == 0)
+        return cli_usage("the file `%s` for `%s` is empty: name another", path, key);
+    if (strlen(t.bytes) != t.len || !vi_text_is_utf8(t.bytes))
+        return cli_usage("the file `%s` for `%s` " VI_NOT_UTF8, path, key);
     return CLI_OK;
 }
 
@@ -106,7 +101,6 @@ int cli_read_keys(const char *name, const char *beside, char all[ENVFILE_KEYS + 
     /* Files that were joined by `cat` have kept their marks. */
     for (char *at = all; (at = strstr(at, BYTE_ORDER_MARK));)
         memmove(at, at + strlen(BYTE_ORDER_MARK), strlen(at) - strlen(BYTE_ORDER_MARK) + 1);
-    vi_text_make_utf8(all); /* a comment may be in any encoding */
     return err;
 }
 

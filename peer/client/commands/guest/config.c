@@ -11,7 +11,6 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/common/config/characters.h"
 
 #define PIECE 720 /* bytes that fit into a call for another host */
 
@@ -40,25 +39,11 @@ int cli_send_text(struct cli_client *c, const char *text, struct cli_long_text *
 
 /* ---- the file ---- */
 
-static int take_text(struct cli_guest_config *g, const char *bytes, size_t len)
-{
-    if (len > HV_FILE_MAX)
-        return cli_fail("%s has more than %d bytes: remove some comments", g->source, HV_FILE_MAX);
-    if (memchr(bytes, '\0', len))
-        return cli_fail("%s is not a text: save it as UTF-8", g->source);
-
-    memcpy(g->text, bytes, len);
-    g->text[len] = '\0';
-    vi_text_make_utf8(g->text); /* a comment may be in any encoding */
-    return 0;
-}
-
 int cli_config_read(struct cli_guest_config *g, const char *path)
 {
     bool is_input = !strcmp(path, "-");
     FILE *f = is_input ? stdin : fopen(path, "re");
-    char bytes[2 * XL_FILE_SIZE + 2];
-    size_t len = f ? fread(bytes, 1, sizeof bytes, f) : 0;
+    size_t len = f ? fread(g->text, 1, sizeof g->text, f) : 0;
 
     g->source = is_input ? "standard input" : path;
     int err = !f || ferror(f) ? cli_fail("%s: %s", g->source, strerror(errno)) : 0;
@@ -66,11 +51,13 @@ int cli_config_read(struct cli_guest_config *g, const char *path)
         fclose(f);
     if (err)
         return err;
+    if (len > HV_FILE_MAX)
+        return cli_fail("%s has more than %d bytes: remove some comments", g->source, HV_FILE_MAX);
 
-    char *utf8 = config_from_utf16(bytes, len, &len);
-    err = take_text(g, utf8 ? utf8 : bytes, len);
-    free(utf8);
-    return err;
+    g->text[len] = '\0';
+    if (strlen(g->text) != len || !vi_text_is_utf8(g->text))
+        return cli_fail("%s " VI_NOT_UTF8, g->source);
+    return 0;
 }
 
 /* ---- what it names ---- */

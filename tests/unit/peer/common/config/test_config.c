@@ -241,19 +241,14 @@ static void test_typed(void **unused)
         same(cases[i].plain, cases[i].typed, NULL);
 }
 
-static void test_utf16(void **unused)
+static void test_utf16_is_refused(void **unused)
 {
-    static const char little[] = "\xff\xfeu\0s\0e\0r\0=\0\xfc\0\xac\x20\x3d\xd8\x00\xde\r\0\n\0",
-                      big[] = "\xfe\xff\0p\0o\0r\0t\0=\0"
-                              "9\0\n";
+    static const char text[] = "\xff\xfe#\0\n\0p\0o\0r\0t\0=\0"
+                               "9\0\n\0";
     (void)unused;
-    if (config_parse(&c, little, sizeof little - 1, "little", why, sizeof why))
-        fail_msg("%s", why);
-    assert_string_equal(c.user, "\u00fc\u20ac\U0001f600");
-    if (config_parse(&c, big, sizeof big - 1, "big", why, sizeof why))
-        fail_msg("%s", why);
-    assert_int_equal(c.port, 9);
-    assert_int_equal(config_parse(&c, "\xff\xfe\0", 3, "odd", why, sizeof why), 0);
+
+    assert_int_equal(config_parse(&c, text, sizeof text - 1, "a.conf", why, sizeof why), VI_EINVAL);
+    assert_non_null(strstr(why, "a.conf:1: this file is not a text in UTF-8"));
 }
 
 /* The release before this one accepted these, and mostly took them for something else. They are no
@@ -462,7 +457,7 @@ int main(void)
         cmocka_unit_test(test_example),
         cmocka_unit_test(test_surroundings),
         cmocka_unit_test(test_changes),
-        cmocka_unit_test(test_utf16),
+        cmocka_unit_test(test_utf16_is_refused),
         cmocka_unit_test(test_variables_in_commands),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
