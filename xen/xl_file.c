@@ -1,4 +1,4 @@
-/* Reads as much of xl's syntax as it takes to tell statements apart. See xl_file.h. */
+/* Scans xl's syntax, and tells statements apart. See xl_file.h. */
 #include "xen/xl_file.h"
 
 #include <string.h>
@@ -7,68 +7,99 @@
 #include "peer/base/array.h"
 #include "peer/base/text.h"
 
-#define BLANKS    " \t"
-#define KEY_CHARS "abcdefghijklmnopqrstuvwxyz0123456789._"
+#define BYTE_ORDER_MARK "\ufeff"
+#define LINE_ENDS       "\r\n"
+#define WORD            "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
-/* ---- syntax ---- */
+/* ---- tokens ---- */
 
-static bool is_quote(char c)
+static bool begins_with(const char *s, const char *word)
 {
-    return c == '"' || c == '\'';
+    return !strncmp(s, word, strlen(word));
 }
 
-/* Of the string, comment or other character at s. Neither goes beyond its line. */
-static size_t token_len(const char *s)
+static const char *skip_blanks_and_comment(const char *s)
+{
+    if (begins_with(s, BYTE_ORDER_MARK))
+        s += strlen(BYTE_ORDER_MARK);
+    s += strspn(s, " \t");
+    return *s == '#' ? s + strcspn(s, LINE_ENDS) : s;
+}
+
+static struct xl_token string_at(const char *s)
 {
     size_t n = 1;
-    if (*s == '#')
-        return strcspn(s, "\n");
-    if (!is_quote(*s))
-        return 1;
 
-    while (s[n] && s[n] != '\n' && s[n] != *s)
-        n += s[n] == '\\' && s[n + 1] && s[n + 1] != '\n' ? 2 : 1;
-    return n + (s[n] == *s);
+    /* strchr() finds the NUL, too. */
+    while (s[n] != s[0] && !strchr(LINE_ENDS, s[n]))
+        n += s[n] == '\\' && !strchr(LINE_ENDS, s[n + 1]) ? 2 : 1;
+
+    bool is_closed = s[n] == s[0];
+    return (struct xl_token){is_closed ? XL_STRING : XL_OPEN_STRING, {s, n + is_closed}};
 }
+
+static struct xl_token token_at(const char *s)
+{
+    size_t word_len = strspn(s, WORD);
+
+    if (!*s)
+        return (struct xl_token){XL_END, {s, 0}};
+    if (strchr(LINE_ENDS, *s))
+        return (struct xl_token){XL_LINE_END, {s, begins_with(s, "\r\n") ? 2 : 1}};
+    if (*s == '"' || *s == '\'')
+        return string_at(s);
+    if (word_len)
+        return (struct xl_token){XL_WORD, {s, word_len}};
+    return (struct xl_token){XL_SIGN, {s, begins_with(s, "+=") ? 2 : 1}};
+}
+
+struct xl_token xl_file_token(const char **text)
+{
+    struct xl_token t = token_at(skip_blanks_and_comment(*text));
+
+    *text = t.text.at + t.text.len;
+    return t;
+}
+
+/* ---- statements ---- */
 
 static const char *end_of_statement(const char *s)
 {
     unsigned depth = 0;
-    for (; *s; s += token_len(s)) {
-        if (!depth && (*s == '\n' || *s == ';'))
-            return s + 1;
-        depth += *s == '[';
-        depth -= *s == ']' && depth;
+
+    for (struct xl_token t; (t = xl_file_token(&s)).kind != XL_END;) {
+        if (!depth && (t.kind == XL_LINE_END || xl_piece_is(t.text, ";")))
+            break;
+        depth += xl_piece_is(t.text, "[");
+        depth -= xl_piece_is(t.text, "]") && depth;
     }
     return s;
 }
 
 bool xl_file_next(const char **text, struct xl_statement *s)
 {
-    const char *end = end_of_statement(*text), *key = *text + strspn(*text, BLANKS);
-    size_t key_len = strspn(key, KEY_CHARS);
-    const char *sign = key + key_len + strspn(key + key_len, BLANKS);
+    const char *end = end_of_statement(*text), *rest = *text;
+    const struct xl_token key = xl_file_token(&rest), sign = xl_file_token(&rest);
+    bool adds = xl_piece_is(sign.text, "+=");
 
-    *s = (struct xl_statement){{*text, (size_t)(end - *text)}, {key, 0}, {end, 0}, *sign == '+'};
+    *s = (struct xl_statement){{*text, (size_t)(end - *text)}, {key.text.at, 0}, {end, 0}, false};
     *text = end;
-    sign += s->adds;
-    if (key_len && *sign == '=') {
-        s->key.len = key_len;
-        s->value = (struct xl_piece){sign + 1, (size_t)(end - sign - 1)};
-    }
+    if (key.kind == XL_WORD && (adds || xl_piece_is(sign.text, "=")))
+        *s = (struct xl_statement){s->all, key.text, {rest, (size_t)(end - rest)}, adds};
     return s->all.len > 0;
 }
 
 bool xl_file_string(struct xl_piece *value, struct xl_piece *quoted)
 {
-    while (value->len) {
-        *quoted = (struct xl_piece){value->at, token_len(value->at)};
-        value->at += quoted->len;
-        value->len -= quoted->len;
-        if (is_quote(*quoted->at) && quoted->len > 1 && quoted->at[quoted->len - 1] == *quoted->at)
-            return true;
-    }
-    return false;
+    const char *rest = value->at, *end = value->at + value->len;
+    struct xl_token t = {.kind = XL_SIGN};
+
+    while (rest < end && t.kind != XL_STRING && t.kind != XL_END)
+        t = xl_file_token(&rest);
+
+    *value = (struct xl_piece){rest, rest < end ? (size_t)(end - rest) : 0};
+    *quoted = t.text;
+    return t.kind == XL_STRING;
 }
 
 bool xl_piece_is(struct xl_piece p, const char *word)

@@ -15,6 +15,24 @@ struct xl_piece {
     size_t len;
 };
 
+enum xl_token_kind {
+    XL_END,
+    XL_LINE_END,
+    XL_WORD,        /* a key or a number */
+    XL_STRING,      /* with its quotation marks, and escapes as they are */
+    XL_OPEN_STRING, /* its line ends before its closing mark */
+    XL_SIGN         /* `+=`, or any other byte */
+};
+
+struct xl_token {
+    enum xl_token_kind kind;
+    struct xl_piece text;
+};
+
+/* Takes the next token off *text, after blanks and comments. Unlike xl, it accepts the line ends
+ * and the byte order mark of Windows. Every reader of such a file goes by these tokens. */
+struct xl_token xl_file_token(const char **text);
+
 /* KEY = VALUE up to the end of its line or a semicolon, with its comments. A list may have several
  * lines. */
 struct xl_statement {

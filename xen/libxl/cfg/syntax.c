@@ -1,5 +1,5 @@
 /* Splits a text into its settings. As in xl, a later one replaces an earlier one, or adds to it
- * with `+=`. Unlike xl, this accepts the line ends and the byte order mark of Windows. */
+ * with `+=`. */
 #include "xen/libxl/cfg/internal.h"
 
 #include <ctype.h>
@@ -10,13 +10,11 @@
 
 #include "peer/base/text.h"
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
-#define WORD            "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-
 struct cursor {
     struct cfg_reading *r;
-    const char *at;
-    unsigned line;
+    struct xl_token token; /* the next one */
+    unsigned line;         /* which that is in */
+    const char *rest;
 };
 
 bool cfg_refuse(struct objections *found, unsigned line, const char *fmt, ...)
@@ -66,43 +64,44 @@ bool cfg_is_single(struct cfg_reading *r, const struct cfg_setting *s)
     return !s->is_list || cfg_refuse(r->found, s->line, "`%s` takes one value, not a list", s->key);
 }
 
-/* ---- spaces ---- */
+/* ---- tokens ---- */
 
-static bool accept(struct cursor *c, const char *word)
+static struct xl_piece advance(struct cursor *c)
 {
-    bool is_there = !strncmp(c->at, word, strlen(word));
+    const struct xl_token taken = c->token;
 
-    c->at += is_there ? strlen(word) : 0;
-    return is_there;
+    c->line += taken.kind == XL_LINE_END;
+    c->token = xl_file_token(&c->rest);
+    return taken.text;
 }
 
-static void skip_blanks(struct cursor *c)
+static bool accept(struct cursor *c, const char *sign)
 {
-    c->at += strspn(c->at, " \t");
-    if (*c->at == '#')
-        c->at += strcspn(c->at, "\r\n");
+    bool is_there = xl_piece_is(c->token.text, sign);
+
+    if (is_there)
+        advance(c);
+    return is_there;
 }
 
 static void skip_lines(struct cursor *c)
 {
-    for (skip_blanks(c); accept(c, "\r\n") || accept(c, "\n") || accept(c, "\r"); skip_blanks(c))
-        c->line++;
+    while (c->token.kind == XL_LINE_END)
+        advance(c);
 }
 
 /* ---- values ---- */
 
 static bool read_string(struct cursor *c, char out[CFG_VALUE])
 {
-    for (char quote = *c->at++; *c->at != quote; c->at++) {
-        if (!*c->at || *c->at == '\n' || *c->at == '\r')
-            return cfg_refuse(c->r->found, c->line, "the closing %c is missing", quote);
-        if (accept(c, "\\") && (!*c->at || !strchr("\\'\"", *c->at)))
+    const struct xl_piece quoted = advance(c);
+
+    for (const char *at = quoted.at + 1; at < quoted.at + quoted.len - 1; at++) {
+        if (*at == '\\' && !strchr("\\'\"", *++at))
             return cfg_refuse(c->r->found, c->line, "write a backslash as `\\\\`");
-        if (!vi_text_add(out, CFG_VALUE, "%c", *c->at == '\t' ? ' ' : *c->at))
+        if (!vi_text_add(out, CFG_VALUE, "%c", *at == '\t' ? ' ' : *at))
             return cfg_refuse(c->r->found, c->line, "the value is too long");
     }
-
-    c->at++;
     return vi_text_is_printable(out) ||
            cfg_refuse(c->r->found, c->line, "a value can only have printable ASCII characters");
 }
@@ -110,16 +109,18 @@ static bool read_string(struct cursor *c, char out[CFG_VALUE])
 /* Appends to `out`. */
 static bool read_atom(struct cursor *c, const char *key, char out[CFG_VALUE])
 {
-    int len = (int)strspn(c->at, WORD);
+    const struct xl_piece p = c->token.text;
 
-    if (*c->at == '"' || *c->at == '\'')
+    if (c->token.kind == XL_STRING)
         return read_string(c, out);
-    if (!isdigit((unsigned char)c->at[*c->at == '-']) ||
-        !vi_text_add(out, CFG_VALUE, "%.*s", len, c->at))
+    if (c->token.kind == XL_OPEN_STRING)
+        return cfg_refuse(c->r->found, c->line, "the closing %c is missing", *p.at);
+    if (!isdigit((unsigned char)p.at[*p.at == '-']) ||
+        !vi_text_add(out, CFG_VALUE, "%.*s", (int)p.len, p.at))
         return cfg_refuse(c->r->found, c->line,
                           "`%s` needs a number, or a text in plain quotation marks", key);
 
-    c->at += len;
+    advance(c);
     return true;
 }
 
@@ -143,7 +144,7 @@ static bool read_item(struct cursor *c, struct cfg_setting *s)
 static bool read_list(struct cursor *c, struct cfg_setting *s)
 {
     for (skip_lines(c); !accept(c, "]"); skip_lines(c)) {
-        if (!*c->at || isalpha((unsigned char)*c->at))
+        if (c->token.kind == XL_END || isalpha((unsigned char)*c->token.text.at))
             return cfg_refuse(c->r->found, s->line,
                               "the list `%s` lacks its `]`, or a value its quotation marks",
                               s->key);
@@ -152,7 +153,7 @@ static bool read_list(struct cursor *c, struct cfg_setting *s)
 
         unsigned line = c->line;
         skip_lines(c);
-        if (!accept(c, ",") && *c->at != ']')
+        if (!accept(c, ",") && !xl_piece_is(c->token.text, "]"))
             return cfg_refuse(c->r->found, line, "a `,` or `]` is missing in `%s`", s->key);
     }
     return true;
@@ -163,15 +164,14 @@ static bool read_list(struct cursor *c, struct cfg_setting *s)
 static struct cfg_setting *read_key(struct cursor *c)
 {
     struct cfg_reading *r = c->r;
-    size_t len = strspn(c->at, WORD);
     char key[CFG_KEY] = "";
 
-    if (!len || len >= sizeof key) {
+    if (c->token.kind != XL_WORD || c->token.text.len >= sizeof key) {
         cfg_refuse(r->found, c->line, "this is no setting: write one like `memory = 1024`");
         return NULL;
     }
-    memcpy(key, c->at, len);
-    c->at += len;
+    memcpy(key, c->token.text.at, c->token.text.len);
+    advance(c);
 
     if (!find(r, key) && r->n < CFG_SETTINGS)
         strcpy(r->setting[r->n++].key, key);
@@ -187,12 +187,10 @@ static bool read_setting(struct cursor *c)
     if (!s)
         return false;
 
-    skip_blanks(c);
     bool adds = accept(c, "+=");
     if (!adds && !accept(c, "="))
         return cfg_refuse(found, c->line, "a `=` is missing after `%s`", s->key);
 
-    skip_blanks(c);
     bool is_list = accept(c, "[");
     if (adds && s->line && is_list != s->is_list)
         return cfg_refuse(found, c->line, "`+=` can't join a list and a single value");
@@ -205,20 +203,19 @@ static bool read_setting(struct cursor *c)
     if (!(is_list ? read_list : read_item)(c, s))
         return false;
 
-    skip_blanks(c);
-    return accept(c, ";") || strchr("\r\n", *c->at) ||
+    return accept(c, ";") || c->token.kind == XL_LINE_END || c->token.kind == XL_END ||
            cfg_refuse(found, c->line, "there is more after the value of `%s`", s->key);
 }
 
 bool cfg_parse(struct cfg_reading *r, const char *text)
 {
-    struct cursor c = {r, text, 1};
+    struct cursor c = {r, .line = 1, .rest = text};
 
     if (strnlen(text, XL_FILE_SIZE) > HV_FILE_MAX)
         return cfg_refuse(r->found, 0, "it has more than %d bytes", HV_FILE_MAX);
 
-    (void)accept(&c, BYTE_ORDER_MARK);
-    for (skip_lines(&c); *c.at; skip_lines(&c))
+    advance(&c);
+    for (skip_lines(&c); c.token.kind != XL_END; skip_lines(&c))
         if (!accept(&c, ";") && !read_setting(&c))
             return false;
     return true;
