@@ -257,6 +257,24 @@ void hv_description_drop_disk(struct hv_description *desc, unsigned i)
 
 /* ---- options */
 
+const char *hv_option(const char *options, const char *name)
+{
+    for (const char *line = options, *end; (end = strchr(line, '\n')); line = end + 1)
+        if (!strncmp(line, name, strlen(name)))
+            return line + strlen(name);
+    return NULL;
+}
+
+void hv_options_drop(char *options, const char *name)
+{
+    name += *name == '~';
+    for (char *line = options, *end; (end = strchr(line, '\n'));)
+        if (strncmp(line + (*line == '~'), name, strlen(name)))
+            line = end + 1;
+        else
+            memmove(line, end + 1, strlen(end + 1) + 1);
+}
+
 void hv_options_split(char options[HV_OPTIONS_MAX], char *out, size_t cap)
 {
     char *from = options, *to = options;
@@ -318,17 +336,11 @@ bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines)
 
 uint64_t hv_options_number(const char *options, const char *name, uint64_t most)
 {
-    for (const char *line = options, *end; (end = strchr(line, '\n')); line = end + 1) {
-        if (strncmp(line, name, strlen(name)) != 0)
-            continue;
+    const char *digits = hv_option(options, name);
+    bool is_number = digits && *digits != '\n' && digits[strspn(digits, "0123456789")] == '\n';
+    uint64_t n = is_number ? strtoull(digits, NULL, 10) : 0;
 
-        const char *digits = line + strlen(name);
-        uint64_t n = digits + strspn(digits, "0123456789") == end && digits < end
-                         ? strtoull(digits, NULL, 10)
-                         : 0;
-        return n <= most ? n : 0;
-    }
-    return 0;
+    return n <= most ? n : 0;
 }
 
 uint64_t hv_description_own_kb(const struct hv_description *d)

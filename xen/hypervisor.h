@@ -264,6 +264,11 @@ void hv_options_drop_passwords(char options[HV_OPTIONS_MAX]);
 /* Tells a guest with `ms_vm_genid` that it runs from a copy: it gets another generation ID, which
  * depends only on the former one and on `occasion`. */
 void hv_options_next_generation(char options[HV_OPTIONS_MAX], const struct vi_id *occasion);
+/* What follows `name` in the first line that begins with it, or NULL. The text goes on to the end
+ * of all options. */
+const char *hv_option(const char *options, const char *name);
+/* Removes the lines that begin with `name`. A ~ makes no difference, before either. */
+void hv_options_drop(char *options, const char *name);
 /* Adds lines to `options`. False: they aren't valid, or there is no room. */
 bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines);
 /* The line of a guest with interfaces in several environments. It tells the hypervisor nothing. */

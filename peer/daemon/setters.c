@@ -116,7 +116,7 @@ static void describe_guest(struct daemon *d, const char *name, struct vi_writer 
         return;
 
     const struct guest_settings *s = &g.kept->settings;
-    const char *online = strstr(is.options, "vcpus=");
+    const char *online = hv_option(is.options, "vcpus=");
     vi_write_str(w, is.name);
     vi_write_uint(w, is.target_kb);
     vi_write_uint(w, is.max_kb);

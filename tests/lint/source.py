@@ -26,6 +26,9 @@ STEPS = {"gossip_step": ("peer/daemon/net/", "peer/daemon/federation/"), "mesh_s
          "envmoves_step": ("peer/daemon/envmove/",), "survive_step": ("peer/daemon/protect/",), "sleep_step": ("peer/daemon/sleep/",)}
 STEP = re.compile(r"\b(" + "|".join(STEPS) + r")\s*\(")
 
+# A search that isn't bound to the beginning of a line also finds its words inside a value.
+SEARCHES_OPTIONS = re.compile(r"\bstrstr\([\w.>-]*options,")
+
 MAX_FILE, MAX_FUNCTION, MAX_LINE = 800, 70, 100
 LIVE_ON_MOST = 285  # variables that keep their value between calls: they hide state, and the number may only fall
 LIVES_ON = re.compile(r"^\s+static (?!const\b)(?!inline\b)[^()]*(;|=)")
@@ -61,6 +64,8 @@ def check(path, text, say):
         m = STEP.search(line)
         if m and line[0] in " \t" and path.startswith("peer/") and not path.startswith(STEPS[m.group(1)]):
             say(n, f"{m.group(1)}() is called by {' and '.join(STEPS[m.group(1)])} only")
+        if SEARCHES_OPTIONS.search(line) and not path.startswith("tests/"):
+            say(n, "use hv_option() or guest_has_fact() to search a guest's options")
         if line == "{":
             begins, inside = n, True
         elif line == "}" and inside:

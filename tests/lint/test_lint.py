@@ -26,6 +26,7 @@ BROKEN = [
     ("a function over 70 lines", "peer/daemon/host/owners.c", LONG, "a function of 72 lines; 70 at most"),
     ("a long line", "peer/daemon/host/long.c", "/* " + "x" * 100 + " */\n", "characters; 100 at most"),
     ("a clock in a pure file", "policy/host/cpu.c", "static long f(void)\n{\n    return time(0);\n}\n", "a pure file may not use time("),
+    ("a search in options", "xen/find.c", 'static void f(void)\n{\n    strstr(d->options, "a");\n}\n', "use hv_option()"),
     ("a field for one folder in struct daemon", "peer/daemon/core/daemon.h", "struct daemon {\n    int guests;\n};\n", "`guests` belongs to"),
     ("a function that nobody calls", "peer/daemon/host/extra.c", "int nobody_calls_it(void)\n{\n    return 0;\n}\n", "nobody else calls nobody_calls_it()"),
     ("a README paragraph over 60 words", "peer/README.md", "word " * 61 + "\n", "a paragraph of 61 words; 60 at most"),

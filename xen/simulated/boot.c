@@ -66,11 +66,10 @@ void sim_boot_describe(const struct sim_guest_config *c, struct hv_description *
 
 void sim_boot_take(struct sim_guest_config *c, const struct hv_description *d)
 {
-    const char *line = strstr(d->options, PASSWORD);
-    const char *password = line ? line + strlen(PASSWORD) : "";
+    const char *value = hv_option(d->options, PASSWORD), *password = value ? value : "";
 
     c->kernel_file[0] = '\0';
-    c->pygrub = strstr(d->options, PYGRUB) != NULL;
+    c->pygrub = hv_option(d->options, PYGRUB) != NULL;
     snprintf(c->vncpasswd, sizeof c->vncpasswd, "%.*s", (int)strcspn(password, "\n"), password);
     if (!sim_name_ok(c->vncpasswd))
         c->vncpasswd[0] = '\0';
@@ -78,7 +77,7 @@ void sim_boot_take(struct sim_guest_config *c, const struct hv_description *d)
 
 int sim_boot_allowed(const struct sim *s, const struct hv_description *d, const char **why)
 {
-    if (!strstr(d->options, PYGRUB) || allowed_has(&s->allowed.boot_loaders, "pygrub"))
+    if (!hv_option(d->options, PYGRUB) || allowed_has(&s->allowed.boot_loaders, "pygrub"))
         return 0;
     *why = "it boots by pygrub: add `pygrub` to `boot-loaders` on this host, too";
     return VI_EUNSUPPORTED;

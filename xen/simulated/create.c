@@ -72,7 +72,7 @@ static int judge_as_libxl(const struct sim *s, const struct hv_description *d, c
 
     snprintf(path, sizeof path, "%s/create.fault", s->dir);
     if (file_read_line(path, line, sizeof line) &&
-        (!strcmp(line, "all") || strstr(d->options, line)))
+        (!strcmp(line, "all") || hv_option(d->options, line)))
         return vi_fail(VI_EREFUSED, why, cap, "libxl: create.fault has `%s`", line);
     return 0;
 }

@@ -16,7 +16,7 @@ bool guest_disk_is_disc(const struct hv_description *d, unsigned i)
     char line[32];
 
     snprintf(line, sizeof line, "disk%u.cdrom=1\n", i);
-    bool is_drive = strstr(d->options, line) || (d->kept && k->kind == HV_DISK_IMAGE);
+    bool is_drive = hv_option(d->options, line) || (d->kept && k->kind == HV_DISK_IMAGE);
     return d->type == HV_HVM && is_drive && !hv_drive_is_empty(k);
 }
 

@@ -79,7 +79,7 @@ void guest_drop_vif(struct hv_description *d, unsigned i)
 
     for (unsigned k = i; k < was.n_vifs; k++) {
         snprintf(prefix, sizeof prefix, "vif%u.", k);
-        guest_drop_option(d->options, prefix);
+        hv_options_drop(d->options, prefix);
     }
 
     d->n_vifs = i;

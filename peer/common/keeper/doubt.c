@@ -63,7 +63,7 @@ void guest_doubts_copy(char to[HV_OPTIONS_MAX], const char *from)
 {
     struct guest_doubt doubt;
 
-    guest_drop_option(to, DOUBT_OPTION);
+    hv_options_drop(to, DOUBT_OPTION);
     for (size_t pos = 0; guest_doubt_next(from, &pos, &doubt);)
         (void)guest_doubt_add(to, &doubt);
 }

@@ -13,14 +13,9 @@
 #define LEAVING "~disk%u.leaving=1\n"
 #define DRIVE   "disk%u.cdrom=1\n"
 
-/* Every tick asks this, so most records aren't decoded. */
 bool guest_edit_is_pending(const struct guest_record *g)
 {
-    struct hv_description d;
-
-    return memmem(g->description, g->len, GUEST_PENDING, strlen(GUEST_PENDING)) &&
-           guest_described(g, &d) &&
-           guest_line_with(d.options, GUEST_PENDING, strlen(GUEST_PENDING));
+    return guest_record_has_fact(g, FACT_PENDING);
 }
 
 /* ---- disks ---- */
@@ -59,7 +54,7 @@ static bool is_leaving(const struct hv_description *d, unsigned i)
     char line[32];
 
     snprintf(line, sizeof line, LEAVING, i);
-    return guest_line_with(d->options, line, strlen(line)) != NULL;
+    return hv_option(d->options, line) != NULL;
 }
 
 void guest_edit_settle(struct hv_description *d)
@@ -67,7 +62,7 @@ void guest_edit_settle(struct hv_description *d)
     for (unsigned i = d->n_disks; i-- > 0;)
         if (is_leaving(d, i))
             hv_description_drop_disk(d, i);
-    guest_drop_option(d->options, &GUEST_PENDING[1]);
+    guest_drop_fact(d->options, FACT_PENDING);
 }
 
 /* ---- a live migration ---- */
@@ -83,7 +78,7 @@ bool guest_edit_pack(char options[HV_OPTIONS_MAX], const struct hv_description *
 
 bool guest_carries_edit(const struct hv_description *running)
 {
-    return guest_line_with(running->options, HV_OPTION_EDIT, strlen(HV_OPTION_EDIT)) != NULL;
+    return hv_option(running->options, HV_OPTION_EDIT) != NULL;
 }
 
 /* Only the running guest's disks were admitted. */
@@ -146,22 +141,24 @@ static void keep_drives(struct hv_description *described, const struct hv_descri
 
         snprintf(had, sizeof had, DRIVE, (unsigned)(was - authored->disks));
         snprintf(has, sizeof has, DRIVE, i);
-        if (strstr(authored->options, had) && !strstr(described->options, has))
+        if (hv_option(authored->options, had) && !hv_option(described->options, has))
             (void)hv_options_add(described->options, has);
     }
 }
 
 void guest_keep_authored(struct hv_description *described, const struct hv_description *authored)
 {
-    char copy[HV_OPTIONS_MAX];
+    char copy[HV_OPTIONS_MAX], name[HV_OPTIONS_MAX];
 
     keep_drives(described, authored);
     for (const char *line = authored->options, *end; (end = strchr(line, '\n')); line = end + 1) {
         snprintf(copy, sizeof copy, "%.*s\n", (int)(end - line), line);
+        snprintf(name, sizeof name, "%.*s=", (int)strcspn(line, "="), line);
 
         bool device_stays = strncmp(line, "vif", 3) || has_same_interfaces(described, authored);
-        bool holds = !strcmp(copy, GUEST_AUTHORED) || (device_stays && !may_have_ended(line));
-        if (holds && !guest_line_with(described->options, line, strcspn(line, "=") + 1))
+        bool holds = !strcmp(copy, guest_fact_line(FACT_AUTHORED)) ||
+                     (device_stays && !may_have_ended(line));
+        if (holds && !hv_option(described->options, name))
             (void)hv_options_add(described->options, copy);
     }
 }

@@ -13,10 +13,6 @@
 
 #include "peer/common/keeper/record.h"
 
-#define GUEST_PENDING "~pending=1\n"
-/* An operator has written its description, so no file of `xl` knows better. */
-#define GUEST_AUTHORED "~authored=1\n"
-
 bool guest_edit_is_pending(const struct guest_record *g);
 bool guest_disk_holds_data(const struct hv_disk *k);
 /* The disk of `d` that has the same data, or NULL. */

@@ -41,7 +41,7 @@ void guest_note_lacked_disks(const struct hv_guest *domain, struct hv_descriptio
 {
     char line[LINE];
 
-    guest_drop_option(d->options, &GUEST_LACKS[1]);
+    hv_options_drop(d->options, GUEST_LACKS);
     for (const struct hv_disk *k = d->disks; k < d->disks + d->n_disks; k++)
         if (guest_disk_may_have_failed(domain, k))
             (void)hv_options_add(d->options, line_of(&k->id, line));
@@ -51,5 +51,5 @@ bool guest_lacks_disk(const struct hv_description *d, const struct vi_id *disk)
 {
     char line[LINE];
 
-    return strstr(d->options, line_of(disk, line));
+    return hv_option(d->options, line_of(disk, line));
 }

@@ -452,7 +452,7 @@ int keeper_release(struct keeper *k, vi_time wall, struct kept_guest *g)
     VI_ASSERT(guest_is_kept(&g->is) && !g->busy);
     if (!guest_described(&g->is, &d))
         return VI_EINVAL;
-    if (!hv_options_add(d.options, GUEST_RELEASED) || guest_describe(&released, &d))
+    if (!guest_add_fact(d.options, FACT_RELEASED) || guest_describe(&released, &d))
         return VI_EFULL;
 
     replace(k, g, &released);

@@ -21,7 +21,7 @@ struct merge {
 bool guest_edit_resume(struct hv_description *edited, const struct hv_guest *domain)
 {
     struct hv_description former;
-    bool fits = guest_started(edited, &former) && hv_options_add(edited->options, GUEST_PENDING);
+    bool fits = guest_started(edited, &former) && guest_add_fact(edited->options, FACT_PENDING);
 
     for (unsigned i = 0; fits && i < former.n_disks; i++) {
         const struct hv_disk *k = &former.disks[i];
@@ -99,7 +99,7 @@ static void add_vif(const struct merge *m, unsigned i)
     /* The edit may have given that number to another interface. */
     snprintf(devid, sizeof devid, "vif%u.devid=", m->to->n_vifs);
     if (guest_append_vif(m->to, m->now, i))
-        guest_drop_option(m->to->options, devid);
+        hv_options_drop(m->to->options, devid);
     else
         lose_vif(m, "the addition of the interface", m->now->vifs[i].mac);
 }
@@ -149,8 +149,8 @@ static void merge_vifs(const struct merge *m)
             drop_vif(m, (unsigned)edited);
     }
 
-    if (strstr(m->now->options, HV_OPTION_ENVIRONMENTS) &&
-        !strstr(m->to->options, HV_OPTION_ENVIRONMENTS))
+    if (hv_option(m->now->options, HV_OPTION_ENVIRONMENTS) &&
+        !hv_option(m->to->options, HV_OPTION_ENVIRONMENTS))
         (void)hv_options_add(m->to->options, HV_OPTION_ENVIRONMENTS "\n");
 }
 
@@ -172,7 +172,7 @@ static void merge_sizes(const struct merge *m)
 {
     const struct hv_description *was = m->base, *is = m->now;
     struct hv_description *d = m->to;
-    bool counts_vcpus = d->cap || strstr(d->options, "cpus");
+    bool counts_vcpus = d->cap || hv_option(d->options, "vcpus=") || hv_option(d->options, "cpus");
 
     d->max_kb = merged(m, "maxmem", d->max_kb, was->max_kb, is->max_kb, is->max_kb >= d->target_kb);
     d->vcpus = (uint32_t)merged(m, "vcpus", d->vcpus, was->vcpus, is->vcpus, !counts_vcpus);

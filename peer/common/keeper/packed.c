@@ -5,18 +5,8 @@
 #include <string.h>
 #include <zlib.h>
 
-#include "peer/common/keeper/settings.h"
-
 #define BASE64      sodium_base64_VARIANT_ORIGINAL_NO_PADDING
 #define PACKED_MOST (HV_OPTIONS_MAX / 4 * 3 - 16)
-
-const char *guest_line_with(const char *options, const char *name, size_t len)
-{
-    for (const char *line = options, *end; (end = strchr(line, '\n')); line = end + 1)
-        if (!strncmp(line, name, len))
-            return line;
-    return NULL;
-}
 
 bool guest_pack(char options[HV_OPTIONS_MAX], const char *name, const struct hv_description *d)
 {
@@ -29,7 +19,7 @@ bool guest_pack(char options[HV_OPTIONS_MAX], const char *name, const struct hv_
         return false;
 
     sodium_bin2base64(stpcpy(line, name), sizeof line - strlen(name) - 1, packed, size, BASE64);
-    guest_drop_option(strcpy(changed, options), name + (*name == '~'));
+    hv_options_drop(strcpy(changed, options), name);
     if (!hv_options_add(changed, strcat(line, "\n")))
         return false;
 
@@ -39,14 +29,13 @@ bool guest_pack(char options[HV_OPTIONS_MAX], const char *name, const struct hv_
 
 bool guest_unpack(const char *options, const char *name, struct hv_description *out)
 {
-    const char *text = guest_line_with(options, name, strlen(name));
+    const char *text = hv_option(options, name);
     uint8_t plain[HV_DESCRIPTION_MAX], packed[PACKED_MOST];
     uLongf len = sizeof plain;
     size_t size;
     if (!text)
         return false;
 
-    text += strlen(name);
     return !sodium_base642bin(packed, sizeof packed, text, strcspn(text, "\n"), NULL, &size, NULL,
                               BASE64) &&
            uncompress(plain, &len, packed, size) == Z_OK && !hv_description_decode(out, plain, len);

@@ -8,7 +8,5 @@
 bool guest_pack(char options[HV_OPTIONS_MAX], const char *name, const struct hv_description *d);
 /* False: there is no such line, or it is damaged. */
 bool guest_unpack(const char *options, const char *name, struct hv_description *out);
-/* The line that begins with the first `len` bytes of `name`, or NULL. */
-const char *guest_line_with(const char *options, const char *name, size_t len);
 
 #endif

@@ -8,8 +8,7 @@
 #include "peer/base/text.h"
 #include "peer/common/keeper/settings.h"
 
-#define OPTION    "paths="
-#define BEGINNING "~" OPTION
+#define BEGINNING "~paths="
 #define DIGITS    (8 + 8 + 4) /* of one path */
 
 uint32_t guest_path_tag(const void *bytes, size_t len)
@@ -25,10 +24,9 @@ uint32_t guest_path_tag(const void *bytes, size_t len)
 
 static const char *digits_in(const char *options)
 {
-    for (const char *line = options, *end; (end = strchr(line, '\n')); line = end + 1)
-        if (!strncmp(line, BEGINNING, strlen(BEGINNING)))
-            return line + strlen(BEGINNING);
-    return "\n";
+    const char *digits = hv_option(options, BEGINNING);
+
+    return digits ? digits : "\n";
 }
 
 void guest_paths_read(struct guest_paths *out, const char *options)
@@ -58,7 +56,7 @@ bool guest_paths_write(const struct guest_paths *p, char options[HV_OPTIONS_MAX]
                     one->means, one->host);
     vi_text_add(line, sizeof line, "\n");
 
-    guest_drop_option(strcpy(changed, options), OPTION);
+    hv_options_drop(strcpy(changed, options), BEGINNING);
     if (p->n && !hv_options_add(changed, line))
         return false;
 

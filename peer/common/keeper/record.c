@@ -250,13 +250,27 @@ bool guest_owns_disk(const struct guest_record *g, const struct vi_id *disk)
     return g->origin == ORIGIN_MADE && place < GUEST_DISKS && g->disks.sectors[place];
 }
 
+/* Every tick asks this, so most records aren't decoded. */
+bool guest_record_has_line(const struct guest_record *g, const char *beginning)
+{
+    struct hv_description d;
+
+    return memmem(g->description, g->len, beginning, strlen(beginning)) && guest_described(g, &d) &&
+           hv_option(d.options, beginning);
+}
+
+bool guest_record_has_fact(const struct guest_record *g, enum guest_fact fact)
+{
+    return guest_record_has_line(g, guest_fact_line(fact));
+}
+
 /* By a disk's place. Its id alone would make it the guest's again on the next host. */
 static const char *const detached_lines[GUEST_DISKS] = {"~detached=0\n", "~detached=1\n",
                                                         "~detached=2\n", "~detached=3\n"};
 
 bool guest_was_detached(const char *options, unsigned place)
 {
-    return strstr(options, detached_lines[place]) != NULL;
+    return hv_option(options, detached_lines[place]) != NULL;
 }
 
 void guest_mark_detached(char options[HV_OPTIONS_MAX], unsigned place)

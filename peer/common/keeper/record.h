@@ -8,6 +8,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/wire.h"
+#include "peer/common/keeper/facts.h"
 #include "xen/hypervisor.h"
 
 #define GUEST_DISKS   4 /* that Violin makes a guest with: images and writable disks */
@@ -16,9 +17,7 @@
 /* Bytes of the description of a guest while Violin makes it: it must fit into a datagram. */
 #define GUEST_MADE_DESCRIPTION 760
 
-/* Among its options: its operator has chosen `destroy` for a crash, which is also the default. */
-#define GUEST_CRASH_ENDS "~on_crash_chosen=1\n"
-#define GUEST_UEFI       "bios=ovmf\n"
+#define GUEST_UEFI "bios=ovmf\n"
 /* A number that stands for the images which its disks were copied from, for `env apply`. */
 #define GUEST_SOURCE       "~source="
 #define GUEST_SOURCE_BYTES 32 /* that the line adds to a description at most */
@@ -129,6 +128,9 @@ int guest_row_decode(enum guest_row row, const struct vi_id *key, struct guest_r
 int guest_describe(struct guest_record *g, const struct hv_description *d);
 /* False: it has none from which it could be started. */
 bool guest_described(const struct guest_record *g, struct hv_description *out);
+/* Do the options of its description have such a line? */
+bool guest_record_has_line(const struct guest_record *g, const char *beginning);
+bool guest_record_has_fact(const struct guest_record *g, enum guest_fact fact);
 
 /* Does this host start and stop it? */
 bool guest_is_kept(const struct guest_record *g);

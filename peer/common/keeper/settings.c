@@ -14,28 +14,11 @@
 #include "peer/common/keeper/record.h"
 
 #define LINE_SIZE  128
-#define MIN_MEMORY "min_memory="
-#define START      "start="
-#define LOCKED     "locked="
-#define FIRST_NAME "first_name="
-#define HOSTS_OWN  "hosts_own="
-
-/* `name` ends with its "=". NULL: there is no such line. */
-static const char *line_of(const char *options, const char *name)
-{
-    for (const char *line = options, *end; (end = strchr(line, '\n')); line = end + 1)
-        if (!strncmp(line + (*line == '~'), name, strlen(name)))
-            return line;
-    return NULL;
-}
-
-void guest_drop_option(char *options, const char *name)
-{
-    for (const char *line; (line = line_of(options, name));) {
-        const char *next = strchr(line, '\n') + 1;
-        memmove(options + (line - options), next, strlen(next) + 1);
-    }
-}
+#define MIN_MEMORY "~min_memory="
+#define START      "~start="
+#define LOCKED     "~locked="
+#define FIRST_NAME "~first_name="
+#define HOSTS_OWN  "~hosts_own="
 
 /* Reads a number and the character after it. NULL: they aren't there. */
 static const char *number(const char *text, uint32_t most, char after, uint32_t *out)
@@ -48,10 +31,10 @@ static const char *number(const char *text, uint32_t most, char after, uint32_t 
 
 static struct guest_start read_start(const char *options)
 {
-    const char *line = line_of(options, START);
+    const char *at = hv_option(options, START);
     struct guest_start s = {0};
 
-    const char *at = line ? number(strchr(line, '=') + 1, AUTOSTART_NO, ',', &s.autostart) : NULL;
+    at = at ? number(at, AUTOSTART_NO, ',', &s.autostart) : NULL;
     at = at ? number(at, GUEST_ORDER_MAX, ',', &s.order) : NULL;
     at = at ? number(at, GUEST_DELAY_MAX, '\n', &s.delay_s) : NULL;
     return at ? s : (struct guest_start){0};
@@ -62,12 +45,12 @@ bool guest_settings_read(struct guest_settings *s, const char *options)
     static const uint32_t most[] = {GUEST_MIB_MAX, GUEST_MIB_MAX, GUEST_VCPUS_MAX,
                                     HV_ACT_PRESERVE + 1};
     uint32_t *const to[] = {&s->mib, &s->max_mib, &s->vcpus, &s->on_crash};
-    const char *line = line_of(options, "set="), *at = line ? strchr(line, '=') + 1 : NULL;
+    const char *at = hv_option(options, "~set=");
     for (unsigned i = 0; at && i < ARRAY_SIZE(to); i++)
         at = number(at, most[i], i + 1 < ARRAY_SIZE(to) ? ',' : '\n', to[i]);
-    s->min_mib = (uint32_t)hv_options_number(options, "~" MIN_MEMORY, GUEST_MIB_MAX);
+    s->min_mib = (uint32_t)hv_options_number(options, MIN_MEMORY, GUEST_MIB_MAX);
     s->start = read_start(options);
-    s->locked = line_of(options, LOCKED) != NULL;
+    s->locked = hv_option(options, LOCKED) != NULL;
 
     if (at && (!s->mib || s->mib >= GUEST_MIB_MIN) && (!s->max_mib || s->max_mib >= GUEST_MIB_MIN))
         return true;
@@ -81,18 +64,18 @@ bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTION
     snprintf(line, sizeof line, "~set=%" PRIu32 ",%" PRIu32 ",%" PRIu32 ",%" PRIu32 "\n", s->mib,
              s->max_mib, s->vcpus, s->on_crash);
     if (s->min_mib)
-        vi_text_add(line, sizeof line, "~" MIN_MEMORY "%" PRIu32 "\n", s->min_mib);
+        vi_text_add(line, sizeof line, MIN_MEMORY "%" PRIu32 "\n", s->min_mib);
     if (s->start.autostart || s->start.order || s->start.delay_s)
-        vi_text_add(line, sizeof line, "~" START "%" PRIu32 ",%" PRIu32 ",%" PRIu32 "\n",
+        vi_text_add(line, sizeof line, START "%" PRIu32 ",%" PRIu32 ",%" PRIu32 "\n",
                     s->start.autostart, s->start.order, s->start.delay_s);
     if (s->locked)
-        vi_text_add(line, sizeof line, "~" LOCKED "1\n");
+        vi_text_add(line, sizeof line, LOCKED "1\n");
 
     strcpy(changed, options);
-    guest_drop_option(changed, START);
-    guest_drop_option(changed, LOCKED);
-    guest_drop_option(changed, MIN_MEMORY);
-    guest_drop_option(changed, "set=");
+    hv_options_drop(changed, START);
+    hv_options_drop(changed, LOCKED);
+    hv_options_drop(changed, MIN_MEMORY);
+    hv_options_drop(changed, "~set=");
     if (!hv_options_add(changed, line))
         return false;
 
@@ -102,34 +85,32 @@ bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTION
 
 void guest_set_hosts_own(char options[HV_OPTIONS_MAX], bool own)
 {
-    guest_drop_option(options, HOSTS_OWN);
+    hv_options_drop(options, HOSTS_OWN);
     if (own)
-        (void)hv_options_add(options, "~" HOSTS_OWN "1\n");
+        (void)hv_options_add(options, HOSTS_OWN "1\n");
 }
 
 bool guest_is_hosts_own(const char *options)
 {
-    return line_of(options, HOSTS_OWN) != NULL;
+    return hv_option(options, HOSTS_OWN) != NULL;
 }
 
 void guest_note_first_name(char options[HV_OPTIONS_MAX], const char *name)
 {
     char line[LINE_SIZE];
 
-    snprintf(line, sizeof line, "~" FIRST_NAME "%s\n", name);
-    if (!line_of(options, FIRST_NAME))
+    snprintf(line, sizeof line, FIRST_NAME "%s\n", name);
+    if (!hv_option(options, FIRST_NAME))
         (void)hv_options_add(options, line);
 }
 
 bool guest_first_name(const char *options, char out[HV_NAME_MAX])
 {
-    const char *line = line_of(options, FIRST_NAME);
-    if (!line)
-        return false;
+    const char *name = hv_option(options, FIRST_NAME);
 
-    const char *name = strchr(line, '=') + 1;
-    snprintf(out, HV_NAME_MAX, "%.*s", (int)strcspn(name, "\n"), name);
-    return true;
+    if (name)
+        snprintf(out, HV_NAME_MAX, "%.*s", (int)strcspn(name, "\n"), name);
+    return name != NULL;
 }
 
 void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
@@ -150,9 +131,9 @@ void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
 /* A guest whose vCPUs are pinned has a list for each of them, so none of them can go. */
 static void apply_vcpus(struct hv_description *d, uint32_t vcpus)
 {
-    bool pinned = line_of(d->options, "cpus=") || line_of(d->options, "cpus_soft=");
+    bool pinned = hv_option(d->options, "cpus=") || hv_option(d->options, "cpus_soft=");
     char line[LINE_SIZE];
-    guest_drop_option(d->options, "vcpus=");
+    hv_options_drop(d->options, "vcpus=");
     snprintf(line, sizeof line, vcpus > 1 ? "vcpus=0-%" PRIu32 "\n" : "vcpus=%" PRIu32 "\n",
              vcpus - 1);
     if (pinned && vcpus < d->vcpus)
@@ -182,10 +163,10 @@ void guest_settings_apply(struct hv_description *d)
         apply_vcpus(d, s.vcpus);
     if (s.on_crash) {
         d->on_crash = (enum hv_action)(s.on_crash - 1);
-        guest_drop_option(d->options, "on_crash=");
-        guest_drop_option(d->options, "on_crash_chosen=");
+        hv_options_drop(d->options, "on_crash=");
+        guest_drop_fact(d->options, FACT_CRASH_ENDS);
         if (d->on_crash == HV_ACT_DESTROY)
-            (void)hv_options_add(d->options, GUEST_CRASH_ENDS);
+            (void)guest_add_fact(d->options, FACT_CRASH_ENDS);
     }
 
     /* The line goes last, so that the result is the same when this is done again. */

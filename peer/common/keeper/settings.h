@@ -53,8 +53,6 @@ bool guest_is_hosts_own(const char *options);
 void guest_note_first_name(char options[HV_OPTIONS_MAX], const char *name);
 bool guest_first_name(const char *options, char out[HV_NAME_MAX]);
 
-/* Removes the lines that begin with `name`, with or without a ~ before it. */
-void guest_drop_option(char *options, const char *name);
 /* Makes it the description that the guest starts from, by its own line. */
 void guest_settings_apply(struct hv_description *d);
 

@@ -17,7 +17,5 @@ void standalone_disk_folder(const struct config *c, char out[STANDALONE_FOLDER])
 
 bool guest_is_released(const struct guest_record *g)
 {
-    struct hv_description d;
-
-    return g->origin == ORIGIN_XL && guest_described(g, &d) && strstr(d.options, GUEST_RELEASED);
+    return g->origin == ORIGIN_XL && guest_record_has_fact(g, FACT_RELEASED);
 }

@@ -11,7 +11,6 @@
 #include "xen/disks/disks.h"
 #include "xen/xl_file.h"
 
-#define GUEST_RELEASED    "~released=1\n"
 #define STANDALONE_FOLDER (CONFIG_TEXT + 16)
 
 /* All that a file is made from. None of it needs a running peer. */

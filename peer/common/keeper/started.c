@@ -10,8 +10,8 @@
 
 void guest_forget_started(struct hv_description *d)
 {
-    guest_drop_option(d->options, &HV_OPTION_STARTED[1]);
-    guest_drop_option(d->options, &GUEST_FELL_BACK[1]);
+    hv_options_drop(d->options, HV_OPTION_STARTED);
+    guest_drop_fact(d->options, FACT_FELL_BACK);
 }
 
 bool guest_note_started(struct hv_description *edited, const struct hv_description *started)
@@ -35,22 +35,14 @@ bool guest_started(const struct hv_description *edited, struct hv_description *o
     return true;
 }
 
-static bool has_line(const struct guest_record *g, const char *name)
-{
-    struct hv_description d;
-
-    return memmem(g->description, g->len, name, strlen(name)) && guest_described(g, &d) &&
-           guest_line_with(d.options, name, strlen(name));
-}
-
 bool guest_awaits_start(const struct guest_record *g)
 {
-    return has_line(g, HV_OPTION_STARTED);
+    return guest_record_has_line(g, HV_OPTION_STARTED);
 }
 
 bool guest_has_fallen_back(const struct guest_record *g)
 {
-    return has_line(g, GUEST_FELL_BACK);
+    return guest_record_has_fact(g, FACT_FELL_BACK);
 }
 
 /* ---- the fallback ---- */

@@ -9,9 +9,6 @@
 #include "peer/base/objections.h"
 #include "peer/common/keeper/record.h"
 
-/* Its latest start was from guest_fallback(). */
-#define GUEST_FELL_BACK "~fell_back=1\n"
-
 /* ---- started.c ---- */
 
 /* False: there is no space, and `edited` is as before. */

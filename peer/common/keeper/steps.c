@@ -128,8 +128,7 @@ static void was_built(const struct step *s)
         guest_forget_started(&d);
     } else {
         tell(s, "%s starts without its edit, which was refused: %s", g->is.name, g->edit_refusal);
-        if (!guest_has_fallen_back(&g->is))
-            (void)hv_options_add(d.options, GUEST_FELL_BACK);
+        (void)guest_add_fact(d.options, FACT_FELL_BACK);
     }
     (void)keeper_change(s->k, g, &(struct guest_change){GUEST_DESCRIBE, .description = &d});
 }

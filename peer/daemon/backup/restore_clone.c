@@ -32,8 +32,7 @@ void restore_plan_clone(struct backup_job *j)
 {
     struct manifest *m = &j->m;
 
-    guest_drop_option(m->guest.options, &GUEST_AUTHORED[1]);
-    (void)hv_options_add(m->guest.options, GUEST_AUTHORED);
+    (void)guest_add_fact(m->guest.options, FACT_AUTHORED);
     for (unsigned i = 0; i < m->disks.n && is_in_pool(j); i++)
         if (!may_be_seed(m, i))
             m->disks.disk[i].origin = m->disks.disk[i].id;

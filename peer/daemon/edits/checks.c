@@ -136,7 +136,7 @@ static void make_trial(const struct draft *t, struct hv_description *trial)
         edits_random_mac(t->d, trial->vifs[i].mac);
         snprintf(name, sizeof name, "vif%u.vifname=", i);
         if (cfg_has_option(t->was.options, "vifname"))
-            guest_drop_option(trial->options, name);
+            hv_options_drop(trial->options, name);
     }
     for (unsigned i = trial->n_disks; i-- > 0;)
         if (trial->disks[i].kind == HV_DISK_MOVABLE || guest_same_data(&t->was, &trial->disks[i]))

@@ -118,7 +118,7 @@ static void on_described(struct daemon *d, struct rpc_call *call,
     t->lacks_image = seed_belongs_to(&one->guest) && one->guest.has_kernel &&
                      !image_here(d, one->guest.kernel); /* GRUB */
     edits_random_mac(d, t->next.is.vifs[0].mac);
-    (void)hv_options_add(t->next.is.options, GUEST_AUTHORED);
+    (void)guest_add_fact(t->next.is.options, FACT_AUTHORED);
     draft_check(t, on_checked);
 }
 

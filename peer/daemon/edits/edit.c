@@ -193,7 +193,7 @@ static void withdraw_settings(const struct hv_description *was, struct hv_descri
 
     if (has_any || s.on_crash)
         (void)guest_settings_write(&s, g->options);
-    guest_drop_option(g->options, &HV_OPTION_OWN_KB[1]);
+    hv_options_drop(g->options, HV_OPTION_OWN_KB);
 }
 
 /* The command attaches a new disk afterwards, which also puts it into the record. */
@@ -216,7 +216,7 @@ static bool keep_disks_of_domain(struct draft *t, const struct hv_description *p
         }
     }
 
-    bool fits = t->is_as_started || hv_options_add(g->options, GUEST_PENDING);
+    bool fits = t->is_as_started || guest_add_fact(g->options, FACT_PENDING);
     for (const struct hv_disk *k = present->disks; k < present->disks + present->n_disks; k++)
         if (guest_disk_holds_data(k) && !guest_same_data(g, k))
             fits &= guest_add_leaving_disk(g, k);
@@ -260,7 +260,7 @@ static bool find_started(struct draft *t, const struct meant *m,
     *out = *present;
     if (m->listed)
         guests_take_sizes(t->d, out, m->listed);
-    return !strstr(present->options, GUEST_PENDING);
+    return !guest_has_fact(present->options, FACT_PENDING);
 }
 
 /* A guest of `xl` becomes Violin's. */

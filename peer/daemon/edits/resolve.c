@@ -303,14 +303,15 @@ static bool joins_environments(const struct hv_description *g)
 /* Another generation ID would tell Windows that it runs from a copy. */
 static void choose_generation(struct draft *t)
 {
-    const size_t len = strlen(GENERATION) + 2 * VI_ID_SIZE;
-    const char *former = strstr(t->was.options, GENERATION);
-    char *line = strstr(t->next.is.options, GENERATION);
+    const size_t len = 2 * VI_ID_SIZE;
+    char *options = t->next.is.options;
+    const char *former = hv_option(t->was.options, GENERATION),
+               *next = hv_option(options, GENERATION);
 
-    if (line && former && strcspn(line, "\n") == len && strcspn(former, "\n") == len)
-        memcpy(line, former, len);
+    if (next && former && strcspn(next, "\n") == len && strcspn(former, "\n") == len)
+        memcpy(options + (next - options), former, len);
     else
-        hv_options_next_generation(t->next.is.options, &t->next.is.uuid);
+        hv_options_next_generation(options, &t->next.is.uuid);
 }
 
 static bool complete_options(struct draft *t)
@@ -318,7 +319,7 @@ static bool complete_options(struct draft *t)
     struct hv_description *g = &t->next.is;
 
     choose_generation(t);
-    bool fits = hv_options_add(g->options, GUEST_AUTHORED) &&
+    bool fits = guest_add_fact(g->options, FACT_AUTHORED) &&
                 cfg_keep_unshown(g->options, t->was.options) &&
                 (!joins_environments(g) || hv_options_add(g->options, HV_OPTION_ENVIRONMENTS "\n"));
     return fits || draft_refuse(t, VI_EFULL, 0, "the guest has too many settings");

@@ -18,7 +18,8 @@ static bool is_restarted(struct daemon *d, const struct kept_guest *g)
     if (desc.on_crash == HV_ACT_RESTART)
         return g->watch.ends_at_crash;
     return env_protects(&e->protection, &g->is.uuid, desc.name) &&
-           desc.on_crash == HV_ACT_DESTROY && !strstr(desc.options, "on_crash");
+           desc.on_crash == HV_ACT_DESTROY && !hv_option(desc.options, "on_crash=") &&
+           !guest_has_fact(desc.options, FACT_CRASH_ENDS);
 }
 
 void guests_shut_down(struct daemon *d, const struct hv_event *ev)

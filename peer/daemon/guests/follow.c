@@ -351,7 +351,7 @@ static bool runs_as_authored(struct daemon *d, const struct kept_guest *g,
 {
     const struct env *e = envs_of_guest(d, domain);
     struct hv_description desc;
-    if (!e || !guest_described(&g->is, &desc) || !strstr(desc.options, GUEST_AUTHORED))
+    if (!e || !guest_described(&g->is, &desc) || !guest_has_fact(desc.options, FACT_AUTHORED))
         return false;
 
     bool has_its_size = desc.max_kb == domain->max_kb && desc.vcpus == domain->vcpus;

@@ -71,7 +71,7 @@ void guests_compare_boot(struct daemon *d, struct kept_guest *g, const struct hv
         return;
 
     /* Any other record follows its domain in these things. */
-    bool has_own_boot = g->is.origin == ORIGIN_MADE || strstr(desc.options, GUEST_AUTHORED);
+    bool has_own_boot = g->is.origin == ORIGIN_MADE || guest_has_fact(desc.options, FACT_AUTHORED);
     if (!has_own_boot || !(q = malloc(sizeof *q)))
         return;
 

@@ -18,7 +18,7 @@ static bool is_only_namesake(const struct kept_guest *g, const struct hv_guest *
 {
     struct hv_description desc;
     if (!guest_is_kept(&g->is) || !guest_described(&g->is, &desc) ||
-        !strstr(desc.options, GUEST_AUTHORED))
+        !guest_has_fact(desc.options, FACT_AUTHORED))
         return false;
 
     for (const struct hv_disk *k = have->disks; k < have->disks + have->n_disks; k++)

@@ -21,9 +21,9 @@ struct guest_record guests_made_record(const struct hv_description *desc,
 
 static void add_origin(struct hv_description *out, const struct hv_description *made)
 {
-    if (!out->kept && strstr(made->options, GUEST_CRASH_ENDS))
-        (void)hv_options_add(out->options, GUEST_CRASH_ENDS);
-    if (strstr(made->options, GUEST_UEFI) && !strstr(out->options, GUEST_UEFI))
+    if (!out->kept && guest_has_fact(made->options, FACT_CRASH_ENDS))
+        (void)guest_add_fact(out->options, FACT_CRASH_ENDS);
+    if (hv_option(made->options, GUEST_UEFI) && !hv_option(out->options, GUEST_UEFI))
         (void)hv_options_add(out->options, GUEST_UEFI);
     guest_detached_copy(out->options, made->options);
     guest_source_write(out->options, guest_source(made->options));
@@ -75,7 +75,7 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
         return;
     }
 
-    bool is_authored = strstr(made.options, GUEST_AUTHORED);
+    bool is_authored = guest_has_fact(made.options, FACT_AUTHORED);
     if (g->is.origin == ORIGIN_MADE)
         add_origin(out, &made);
     if (g->is.origin == ORIGIN_MADE || is_authored)
@@ -100,11 +100,11 @@ static int keep_made(struct daemon *d, const struct handover_guest *offered,
     struct guest_record r = guests_made_record(desc, offered->disks, offered->n_disks);
     struct hv_description full = *desc;
     int err;
-    if (strstr(offered->options, GUEST_CRASH_ENDS))
-        (void)hv_options_add(full.options, GUEST_CRASH_ENDS);
+    if (guest_has_fact(offered->options, FACT_CRASH_ENDS))
+        (void)guest_add_fact(full.options, FACT_CRASH_ENDS);
     guest_source_write(full.options, guest_source(offered->options));
     guest_settings_copy(full.options, offered->options);
-    if (strstr(full.options, GUEST_AUTHORED))
+    if (guest_has_fact(full.options, FACT_AUTHORED))
         (void)hv_options_add(full.options, offered->options);
     err = guest_describe(&r, &full);
     r.env = offered->env;
@@ -144,7 +144,7 @@ static void keep_as(struct daemon *d, struct handover_guest offered, struct hv_d
     /* No limit of another domain's guests was checked for that description. */
     if (e && strcmp(e->def.home, d->me.cert.domain) != 0) {
         guest_forget_started(desc);
-        guest_drop_option(offered.options, &HV_OPTION_STARTED[1]);
+        hv_options_drop(offered.options, HV_OPTION_STARTED);
     }
     images_fetch_for_fallback(d, desc, NULL);
     guest_detached_copy(desc->options, offered.options);

@@ -644,9 +644,8 @@ static void show_file(struct showing *s, const char *text, bool local)
 static bool is_authored(const struct showing *s)
 {
     const struct kept_guest *g = guest_status(s->d->keeper, &s->guest).kept;
-    struct hv_description desc;
 
-    return g && guest_described(&g->is, &desc) && strstr(desc.options, GUEST_AUTHORED);
+    return g && guest_record_has_fact(&g->is, FACT_AUTHORED);
 }
 
 /* False: the guest's file says more than its record. */

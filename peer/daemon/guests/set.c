@@ -389,7 +389,8 @@ void guests_do_set(struct daemon *d, struct rpc_call *call)
     if (!s || !fit_maximum(call, &desc, &to))
         return;
 
-    bool has_no_file = m.kept->is.origin == ORIGIN_MADE || strstr(desc.options, GUEST_AUTHORED);
+    bool has_no_file =
+        m.kept->is.origin == ORIGIN_MADE || guest_has_fact(desc.options, FACT_AUTHORED);
     *s = (struct setting){d, call, desc.uuid, .domid = m.listed ? m.listed->domid : 0,
                           .made = has_no_file};
     snprintf(s->name, sizeof s->name, "%s", m.name);

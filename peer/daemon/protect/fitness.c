@@ -53,7 +53,7 @@ void protected_check(struct protected_guest *pg, struct hv_description *desc)
 {
     struct hypervisor *h = host_hypervisor(pg->d);
 
-    guest_drop_option(desc->options, RECIPE_LOCK);
+    hv_options_drop(desc->options, RECIPE_LOCK);
     if (pg->recipe.n_disks)
         hv_description_drop_movable(desc);
     pg->busy = h->ops->can_create(h, desc, on_checked, pg) == 0;

@@ -62,9 +62,9 @@ static bool describe(const struct protected_guest *pg, const struct found_guest 
     /* Only a migration needs these. */
     desc->boot_kb = desc->wanted_kb = 0;
     memset(desc->cpu_features, 0, sizeof desc->cpu_features);
-    guest_drop_option(desc->options, HV_OPTION_ENVIRONMENTS);
-    guest_drop_option(desc->options, &HV_OPTION_OWN_KB[1]);
-    guest_drop_option(desc->options, &GUEST_LACKS[1]); /* a standby has its own copy */
+    hv_options_drop(desc->options, HV_OPTION_ENVIRONMENTS);
+    hv_options_drop(desc->options, HV_OPTION_OWN_KB);
+    hv_options_drop(desc->options, GUEST_LACKS); /* a standby has its own copy */
     protect_note_wait(pg->d, g->kept, desc);
     if (g->kept->settings.locked)
         (void)hv_options_add(desc->options, RECIPE_LOCK "1\n");

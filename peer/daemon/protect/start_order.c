@@ -9,7 +9,7 @@
 
 #include "peer/common/keeper/order.h"
 
-#define WAIT_OPTION "failover_wait="
+#define WAIT_OPTION "~failover_wait="
 #define WAIT_MOST_S 3600
 #define CLAIM_MOST  (10 * VI_SEC) /* for an earlier guest that may go to another standby */
 #define START_MOST  (30 * VI_SEC)
@@ -47,14 +47,14 @@ void protect_note_wait(struct daemon *d, const struct kept_guest *g, struct hv_d
         sum_s += delay_s;
 
     protect_drop_wait(desc);
-    snprintf(line, sizeof line, "~" WAIT_OPTION "%u\n", sum_s < WAIT_MOST_S ? sum_s : WAIT_MOST_S);
+    snprintf(line, sizeof line, WAIT_OPTION "%u\n", sum_s < WAIT_MOST_S ? sum_s : WAIT_MOST_S);
     if (sum_s)
         (void)hv_options_add(desc->options, line);
 }
 
 void protect_drop_wait(struct hv_description *desc)
 {
-    guest_drop_option(desc->options, WAIT_OPTION);
+    hv_options_drop(desc->options, WAIT_OPTION);
 }
 
 /* ---- at the standby ---- */
@@ -67,7 +67,7 @@ static bool is_ordered(const struct protected_guest *pg)
 void protected_queue_start(struct protected_guest *pg)
 {
     const struct hv_description *desc = &pg->recipe.description;
-    uint64_t wait_s = hv_options_number(desc->options, "~" WAIT_OPTION, WAIT_MOST_S);
+    uint64_t wait_s = hv_options_number(desc->options, WAIT_OPTION, WAIT_MOST_S);
 
     pg->start = guest_start_of(desc);
     pg->queued_at = daemon_now();

@@ -97,7 +97,7 @@ static struct hv_description as_started(const struct protected_guest *pg)
     struct hv_description desc = pg->recipe.description;
 
     protect_drop_wait(&desc);
-    guest_drop_option(desc.options, RECIPE_LOCK);
+    hv_options_drop(desc.options, RECIPE_LOCK);
     if (pg->recipe.n_disks)
         hv_options_next_generation(desc.options, &pg->copy);
     return desc;

@@ -103,11 +103,11 @@ struct provision_spec {
     uint8_t net4[4]; /* the network's address */
     unsigned prefix; /* 8 to 28 */
     enum hv_action on_poweroff, on_reboot, on_crash;
-    bool crash_ends;  /* see GUEST_CRASH_ENDS */
+    bool crash_ends;  /* see FACT_CRASH_ENDS */
     uint64_t source;  /* see GUEST_SOURCE; 0: no disk is a copy */
     bool spread;      /* a rule keeps the guests on different hosts */
     bool on_lan;      /* the environment is an existing bridge */
-    bool cluster;     /* see SEED_CLUSTER; the job finds that out */
+    bool cluster;     /* see FACT_CLUSTER; the job finds that out */
     bool owners_seed; /* a grant has chosen the seed, or has all of its keys */
     char gateway[16]; /* no guest may get this address */
 };

@@ -35,7 +35,7 @@ struct provision_traits provision_traits_of(const struct hv_description *d)
                                  d->weight,
                                  .source = guest_source(d->options),
                                  .on_crash = d->on_crash,
-                                 .crash_ends = strstr(d->options, GUEST_CRASH_ENDS) != NULL};
+                                 .crash_ends = guest_has_fact(d->options, FACT_CRASH_ENDS)};
 
     for (unsigned i = 0; d->type == HV_HVM && i < d->n_disks; i++) {
         if (d->disks[i].kind == HV_DISK_IMAGE)

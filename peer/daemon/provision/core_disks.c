@@ -63,7 +63,8 @@ uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_
     memset(&c.vifs[1].environment, 0, sizeof c.vifs[1].environment);
     c.n_disks = 0;
     /* Its other options aren't part of a spec. */
-    snprintf(c.options, sizeof c.options, "%s", strstr(d->options, GUEST_UEFI) ? GUEST_UEFI : "");
+    snprintf(c.options, sizeof c.options, "%s",
+             hv_option(d->options, GUEST_UEFI) ? GUEST_UEFI : "");
     if (seed_belongs_to(d))
         memset(c.kernel, 0, sizeof c.kernel);
     for (unsigned i = 0; i < d->n_disks; i++) {

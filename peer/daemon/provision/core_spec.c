@@ -273,9 +273,9 @@ static int describe(const struct provision_spec *s, const struct vi_id *job,
     d->on_reboot = s->on_reboot;
     d->on_crash = s->on_crash;
     if (s->crash_ends)
-        (void)hv_options_add(d->options, GUEST_CRASH_ENDS);
+        (void)guest_add_fact(d->options, FACT_CRASH_ENDS);
     if (s->cluster)
-        (void)hv_options_add(d->options, SEED_CLUSTER);
+        (void)guest_add_fact(d->options, FACT_CLUSTER);
     if (number == SINGLE)
         return 0;
 
@@ -322,8 +322,12 @@ unsigned provision_spec_images(const struct provision_spec *s, const uint8_t *ou
 /* Returns the length of the option that begins here, or 0 if no spec has it. */
 static size_t known_option(const char *at)
 {
-    static const char *const known[] = {GUEST_UEFI, SERIAL,           VIRIDIAN,
-                                        DRIVE,      GUEST_CRASH_ENDS, SEED_CLUSTER};
+    const char *const known[] = {GUEST_UEFI,
+                                 SERIAL,
+                                 VIRIDIAN,
+                                 DRIVE,
+                                 guest_fact_line(FACT_CRASH_ENDS),
+                                 guest_fact_line(FACT_CLUSTER)};
     size_t n = strlen(GUEST_SOURCE);
 
     for (unsigned i = 0; i < ARRAY_SIZE(known); i++)

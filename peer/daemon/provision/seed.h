@@ -22,10 +22,6 @@
 #define SEED_WORD_ADDRESS "violin.address="
 #define SEED_WORD         "violin.seed="
 
-/* Among a description's options: the guest is the head or a node of a cluster. That isn't in the
- * template, whose hash says whether a guest matches its file. */
-#define SEED_CLUSTER "~cluster=1\n"
-
 struct seed_template {
     char keys[SEED_KEYS + 1]; /* as in authorized_keys */
     char user_data[SEED_USER_DATA + 1];

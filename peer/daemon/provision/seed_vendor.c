@@ -89,7 +89,7 @@ const char *seed_head_address(const struct hv_description *d, char out[SEED_ADDR
 {
     struct provision_spec s;
 
-    return strstr(d->options, SEED_CLUSTER) && read_network(d, &s)
+    return guest_has_fact(d->options, FACT_CLUSTER) && read_network(d, &s)
                ? format(provision_address(&s, 0), out)
                : NULL;
 }
@@ -141,7 +141,7 @@ char *seed_vendor_data(const struct hv_description *d)
     if (!out)
         return NULL;
 
-    if (has_network && strstr(d->options, SEED_CLUSTER)) {
+    if (has_network && guest_has_fact(d->options, FACT_CLUSTER)) {
         write_cluster(out, d, &s);
     } else {
         fputs("#!/bin/sh -e\n", out);

@@ -183,7 +183,7 @@ static void edit_record(struct daemon *d, const struct found_guest *g)
     if (!guest_described(&g->kept->is, &desc) || !move_interfaces(d, &desc))
         return;
     if (g->listed && !guest_edit_is_pending(&g->kept->is) &&
-        !hv_options_add(desc.options, GUEST_PENDING))
+        !guest_add_fact(desc.options, FACT_PENDING))
         return;
     if (keeper_change(d->keeper, g->kept,
                       &(struct guest_change){GUEST_DESCRIBE, .description = &desc}))

@@ -58,7 +58,7 @@ static bool is_unshown(const char *name)
 
 bool cfg_keep_unshown(char to[HV_OPTIONS_MAX], const char *from)
 {
-    bool loses_screen = strstr(from, "vfb0.devid=") && !strstr(to, "vfb0.devid=");
+    bool loses_screen = hv_option(from, "vfb0.devid=") && !hv_option(to, "vfb0.devid=");
     char own[HV_OPTIONS_MAX], copy[HV_OPTIONS_MAX];
 
     strcpy(own, to);
@@ -208,7 +208,7 @@ static bool has_line(const char *options, const char *kind, unsigned i, const ch
     char line[CFG_KEY];
 
     snprintf(line, sizeof line, "%s%u.%s", kind, i, rest);
-    return strstr(options, line) != NULL;
+    return hv_option(options, line) != NULL;
 }
 
 static void add_rate(char *out, const char *options, unsigned i, const char *bytes)

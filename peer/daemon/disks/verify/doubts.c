@@ -90,7 +90,7 @@ static int renew(struct daemon *d, struct kept_guest *g, const struct vi_id *acc
         return 0;
 
     next = was;
-    guest_drop_option(next.options, DOUBT_OPTION);
+    hv_options_drop(next.options, DOUBT_OPTION);
     for (size_t pos = 0; guest_doubt_next(was.options, &pos, &doubt);)
         if (stays(d, &was, &doubt, accepted))
             (void)guest_doubt_add(next.options, &doubt);
