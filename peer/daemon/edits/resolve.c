@@ -84,13 +84,15 @@ static bool resolve_image(struct draft *t, const struct cfg_place *p, uint8_t ha
     if (!image_hash_parse(hash, p->text))
         return true;
 
-    const struct image_file *f =
-        is_path ? image_at_path(t->d, p->text) : image_by_text(t->d, p->text, why, sizeof why);
+    struct image_file *named = NULL;
+    int err = is_path ? 0 : image_look_up(t->d, p->text, &named, why, sizeof why);
+    const struct image_file *f = is_path ? image_at_path(t->d, p->text) : named;
+
     if (f)
         memcpy(hash, f->hash, HV_HASH_SIZE);
     else if (is_path)
         t->need[t->n_needs++] = (struct draft_need){p, .is_image = true};
-    else if (!strncmp(why, IMAGE_UNKNOWN, strlen(IMAGE_UNKNOWN)))
+    else if (err == VI_ENOTFOUND)
         return refuse_unknown_image(t, p);
     else
         return draft_refuse(t, VI_EINVAL, p->line, "%s", why);

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/codec.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/base/thread.h"
@@ -134,45 +134,55 @@ const char *image_name_like(const struct daemon *d, const char *text)
     return NULL;
 }
 
-struct image_file *image_by_text(struct daemon *d, const char *text, char *why, size_t cap)
+int image_look_up(struct daemon *d, const char *text, struct image_file **out, char *why,
+                  size_t cap)
 {
     struct images_daemon *im = d->images;
     struct image_file *found = NULL;
     size_t len = strlen(text);
     char hex[IMAGE_HASH_TEXT];
-    for (unsigned i = 0; i < im->n && im->scanned; i++) {
+
+    *out = NULL;
+    if (!im->scanned)
+        return vi_fail(VI_EAGAIN, why, cap,
+                       "this host is still reading its images: try again in a moment");
+
+    for (unsigned i = 0; i < im->n; i++) {
         if (!image_has_name(&im->files[i], text))
             continue;
-        if (found && differ(found, &im->files[i])) {
-            snprintf(
-                why, cap,
-                "two images on this host are called `%.64s`: use the hash, which `violin image "
-                "list` shows",
-                text);
-            return NULL;
-        }
+        if (found && differ(found, &im->files[i]))
+            return vi_fail(VI_EINVAL, why, cap,
+                           "two images on this host are called `%.64s`: use the hash, which "
+                           "`violin image list` shows",
+                           text);
         found = found && found->cached ? found : &im->files[i];
     }
-    if (found)
-        return found;
-    for (unsigned i = 0; i < im->n && im->scanned && len >= DIGITS_LEAST; i++) {
+
+    bool may_be_hash = !found && len >= DIGITS_LEAST;
+    for (unsigned i = 0; may_be_hash && i < im->n; i++) {
         if (strncasecmp(image_hash_format(im->files[i].hash, hex), text, len))
             continue;
-        if (found && differ(found, &im->files[i])) {
-            snprintf(why, cap,
-                     "more than one image has a hash that begins with `%.64s`: use more digits",
-                     text);
-            return NULL;
-        }
+        if (found && differ(found, &im->files[i]))
+            return vi_fail(
+                VI_EINVAL, why, cap,
+                "more than one image has a hash that begins with `%.64s`: use more digits", text);
         found = found && found->cached ? found : &im->files[i];
     }
+
     if (!found)
-        snprintf(why, cap,
-                 im->scanned ? IMAGE_UNKNOWN
-                     " `%.64s` on this host: `violin image list` shows those that are"
-                             : "this host is still reading its images: try again in a moment",
-                 text);
-    return found;
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "there is no image `%.64s` on this host: `violin image list` shows those "
+                       "that are",
+                       text);
+    *out = found;
+    return 0;
+}
+
+struct image_file *image_by_text(struct daemon *d, const char *text, char *why, size_t cap)
+{
+    struct image_file *found;
+
+    return image_look_up(d, text, &found, why, cap) ? NULL : found;
 }
 
 void image_keep(struct daemon *d, const struct image_file *f)
@@ -422,34 +432,37 @@ void image_enemy(struct daemon *d, const struct vi_id *peer, const char *why)
 
 /* ---- images of arriving guests ---- */
 
-void images_needed(struct daemon *d, const struct hv_description *desc, const struct vi_id *from,
-                   char *why, size_t cap)
+int images_needed(struct daemon *d, const struct hv_description *desc, const struct vi_id *from,
+                  char *why, size_t cap)
 {
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
     unsigned n = image_of_description(desc, of);
     const struct vi_id *env = &desc->vifs[0].environment;
     char hex[IMAGE_HASH_TEXT], no[IMAGE_WHY] = "";
+    int err = 0;
+
     for (unsigned i = 0; i < n; i++) {
         struct image_fetch_view v;
         struct fetching *f = image_getting(d, of[i]);
         if (image_here(d, of[i]))
             continue;
-        if (f && f->over && f->err &&
-            daemon_now() - f->ended < 10 * VI_SEC) { /* it has just failed */
-            snprintf(why, cap, "its image %.12s isn't here and can't be fetched: %s",
-                     image_hash_format(of[i], hex), f->why);
-            return;
-        }
-        if (image_get(d, of[i], NULL, from, env, no, sizeof no)) {
-            snprintf(why, cap, "its image %.12s isn't here: %s", image_hash_format(of[i], hex), no);
-            return;
-        }
+
+        bool has_just_failed = f && f->over && f->err && daemon_now() - f->ended < 10 * VI_SEC;
+        if (has_just_failed)
+            return vi_fail(VI_ENOTFOUND, why, cap,
+                           "its image %.12s isn't here and can't be fetched: %s",
+                           image_hash_format(of[i], hex), f->why);
+        if (image_get(d, of[i], NULL, from, env, no, sizeof no))
+            return vi_fail(VI_ENOTFOUND, why, cap, "its image %.12s isn't here: %s",
+                           image_hash_format(of[i], hex), no);
+
         f = image_getting(d, of[i]);
         image_get_view(f, &v);
-        snprintf(why, cap,
-                 "its image %.12s " PHRASE_IMAGE_FETCHED " (%u %%): try again when it is here",
-                 image_hash_format(of[i], hex), v.chunks ? 100 * v.have / v.chunks : 0);
+        err = vi_fail(VI_EAGAIN, why, cap,
+                      "its image %.12s " PHRASE_IMAGE_FETCHED " (%u %%): try again when it is here",
+                      image_hash_format(of[i], hex), v.chunks ? 100 * v.have / v.chunks : 0);
     }
+    return err;
 }
 
 void images_fetch_for_fallback(struct daemon *d, const struct hv_description *edited,

@@ -33,7 +33,9 @@ bool images_any_added(const struct daemon *d);
 /* Finds an image on this host by its name, by its hash, or by the first digits of its hash: 8 or
  * more, which fit no other image. Returns NULL with why. */
 struct image_file *image_by_text(struct daemon *d, const char *text, char *why, size_t cap);
-#define IMAGE_UNKNOWN "there is no image" /* begins its `why` if nothing matches */
+/* The same with a code: VI_ENOTFOUND, VI_EINVAL if several match, or VI_EAGAIN before the scan. */
+int image_look_up(struct daemon *d, const char *text, struct image_file **out, char *why,
+                  size_t cap);
 /* The name of an image here that is this text with an ending, such as debian.raw; or NULL. */
 const char *image_name_like(const struct daemon *d, const char *text);
 /* The hashes of the images that a guest is made from: returns how many of out[IMAGE_OF_GUEST] it
@@ -54,9 +56,10 @@ int images_obtain(struct daemon *d, const uint8_t hash[IMAGE_HASH], const struct
 
 /* ---- images that an arriving guest needs ---- */
 /* Begins to fetch the guest's images that aren't here, and asks the host `from` first. why gets the
- * reason to refuse the guest for now, and stays as it is if all images are here. */
-void images_needed(struct daemon *d, const struct hv_description *desc, const struct vi_id *from,
-                   char *why, size_t cap);
+ * reason to refuse the guest for now, and stays as it is if all images are here. Returns 0,
+ * VI_EAGAIN while they are being fetched, or VI_ENOTFOUND. */
+int images_needed(struct daemon *d, const struct hv_description *desc, const struct vi_id *from,
+                  char *why, size_t cap);
 /* The same for a start without the guest's edit. Nothing waits for these. `from` may be NULL. */
 void images_fetch_for_fallback(struct daemon *d, const struct hv_description *edited,
                                const struct vi_id *from);

@@ -124,10 +124,10 @@ static bool has_images(struct replica_round *r)
 {
     char why[REPLICA_WHY] = "";
 
-    images_needed(r->d, &r->m.guest, &r->line.peer, why, sizeof why);
-    if (why[0] && !images_awaited(why))
+    int err = images_needed(r->d, &r->m.guest, &r->line.peer, why, sizeof why);
+    if (err && err != VI_EAGAIN)
         return give_up(r, ROUND_HAS_FAILED, "%s", why);
-    return !why[0];
+    return !err;
 }
 
 /* With those of the environment's other rounds that have got as far as their disks. */
