@@ -290,7 +290,7 @@ enum hv_setting {
     HV_SET_MEMORY, /* KiB: its balloon target, and what it gets after a reboot */
     HV_SET_VCPUS,  /* how many are switched on */
     HV_SET_CRASH,  /* an hv_action */
-    /* Only own_kb or own_weight, where an earlier release has overwritten the operator's. A weight
+    /* Only own_kb or own_weight, for peer/daemon/convert/weights.c. A weight
      * of 0 stands for the one that `xl` has built the domain with, but at least HV_WEIGHT. */
     HV_SET_OWN_MEMORY,
     HV_SET_OWN_WEIGHT,

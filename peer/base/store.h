@@ -11,7 +11,7 @@
 #include "peer/base/clock.h"
 #include "peer/base/id.h"
 
-/* 1: guests are in STORE_KEPT and STORE_MOVED. 2: they are in STORE_GUEST. */
+/* peer/daemon/convert/ brings a store of a lower format to this one. */
 #define STORE_VERSION     2
 #define STORE_RECORD_MAX  32768 /* size of a record in bytes */
 #define STORE_HISTORY_MAX 20000 /* rows; the oldest are deleted */
@@ -46,8 +46,8 @@ uint64_t store_life(struct store *s);
 int store_begin(struct store *s);
 int store_end(struct store *s, int err);
 
-/* Has it an earlier format than STORE_VERSION? Whoever converts it calls the second function in the
- * same transaction. Earlier releases refuse the store from then on. */
+/* Has it a lower format than STORE_VERSION? Whoever converts it calls the second function in the
+ * same transaction. */
 bool store_is_outdated(struct store *s);
 int store_mark_converted(struct store *s);
 
@@ -83,10 +83,10 @@ enum store_kind {
     STORE_ATTACHED = 7,
     STORE_COPY = 8,         /* a guest that is paused as a copy: peer/daemon/host/copies.c */
     STORE_HOME = 9,         /* where this identity lives: peer/daemon/net/home.c */
-    STORE_KEPT = 30,        /* in format 1, a guest that Violin made */
+    STORE_KEPT = 30,        /* only peer/daemon/convert/ reads it */
     STORE_MAKING = 31,      /* an environment whose guests are being made */
     STORE_LEFT_DISK = 32,   /* the environment of an old copy of such a guest's disk */
-    STORE_MOVED = 33,       /* in format 1, a guest that Violin has migrated */
+    STORE_MOVED = 33,       /* only peer/daemon/convert/ reads it */
     STORE_GUEST = 36,       /* a guest's record: peer/common/keeper/record.h */
     STORE_GUEST_FILE = 37,  /* a guest's own file: peer/daemon/guests/file.c */
     STORE_RULED = 38,       /* the name of a guest in a rule: peer/daemon/edits/rules.c */

@@ -17,6 +17,7 @@
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/daemon/convert/convert.h"
 #include "peer/daemon/gains/gains.h"
 #include "peer/daemon/queue/queue.h"
 #include "peer/daemon/host/quiesce.h"
@@ -103,6 +104,7 @@ static void turn(struct daemon *d)
         envs_turn(d, now);
         places_cpu_turn(d, now);
         host_mode_turn(d);
+        convert_weights_turn(d);
         policy_turn(d, now);
         power_turn(d, now);
         queue_turn(d, now); /* it may begin a move */
@@ -204,10 +206,12 @@ static void on_signal(uv_signal_t *s, int number)
 
 /* ---- opening and closing ---- */
 
-/* Each call needs what those before it have opened. */
-static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
+/* Here and in open_all(), each call needs what those before it have opened. */
+static int open_store_and_host(struct daemon *d, int link_fd, char *why, size_t cap)
 {
     int err = daemon_open(d, why, cap);
+    if (!err)
+        err = convert_store(d, why, cap);
     if (!err)
         err = usage_open(d);
     if (!err)
@@ -232,8 +236,17 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
         err = disks_rpc_open(d, why, cap);
     if (!err)
         err = verify_open(d, why, cap);
+    if (!err)
+        err = convert_weights_open(d);
+    return err;
+}
+
+static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
+{
+    int err = open_store_and_host(d, link_fd, why, cap);
     if (err)
         return err;
+
     host_mode_open(d);
     net_find_address(d, NULL);
     net_twins_open(d);
@@ -365,6 +378,7 @@ static void free_all(struct daemon *d)
     queue_free(d);
     policy_close(d); /* what is cancelled while the folders close still tells the policy */
     free(d->orders);
+    free(d->convert);
     free(d->power);
     free(d->places);
     ethernet_free(d);

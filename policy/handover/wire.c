@@ -331,11 +331,8 @@ int handover_message_decode(struct message *m, const uint8_t *data, size_t len)
 int handover_record_encode(const struct handover *h, enum handover_state st, uint8_t *out,
                            size_t cap)
 {
-    struct record r = {h->guest.n_disks ? VERSION_DISKS : VERSION, *h};
-    if (h->compares || h->came_kb || h->guest.boot_kb || h->guest.wanted_kb || h->guest.off)
-        r.version = VERSION_MEMORY;
-    if (has_wishes(&h->guest))
-        r.version = VERSION_WISHES;
+    struct record r = {VERSION_WISHES, *h};
+
     r.is.recorded = st;
     return codec_encode(&record_codec, &r, out, cap);
 }

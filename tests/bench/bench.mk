@@ -20,17 +20,12 @@ bench-tunnels: export LOAD := $(abspath $(BUILD)/tests/tunnel_load)
 # Days of guests' CPU use, which the repository doesn't carry; without any a generated day is used.
 TRACES ?=
 bench-policy: export TRACES := $(TRACES)
-# The release that migrations are compared with, and where the dumps of real guests are kept.
-LAST_RELEASE ?= $(BUILD)/optimised/7f67843/violin
-SAMPLES      ?= $(BUILD)/samples
-bench-migrate: need-migrate $(LAST_RELEASE) $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
-bench-migrate: export LAST_RELEASE := $(abspath $(LAST_RELEASE))
+# Where the dumps of real guests are kept.
+SAMPLES ?= $(BUILD)/samples
+bench-migrate: need-migrate $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
 bench-migrate: export SAMPLES := $(SAMPLES)
 bench-migrate bench-adapt bench-downtime bench-tunnels bench-mpi: export VIOLIN := $(abspath $(BUILD)/violin)
 bench-adapt: need-migrate
-# The build of check-upgrade isn't optimised, and would be too easy to beat.
-$(BUILD)/optimised/%/violin: | need-upgrade
-	$(call build_release,$(CFLAGS))
 $(BUILD)/tests/xl_stream: $(BUILD)/obj/tests/bench/xl_stream.o $(BUILD)/libviolin.a
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)

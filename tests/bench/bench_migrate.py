@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""bench_migrate.py: how long real guests take to migrate over real lines, beside `xl migrate` and an earlier release.
+"""bench_migrate.py: how long real guests take to migrate over real lines, beside `xl migrate`.
 
 Two hosts in namespaces of one machine, with Debian 12's TCP. The guests are simulated, and have the memory, the changes
 and the disks of real Debian guests of 512 MiB (memory_samples.sh). Their memory goes in Xen's records. After each run,
@@ -7,8 +7,6 @@ the memory and the disks that arrived are compared with the source's.
 
 Systems:
   violin          `violin migrate` between real peers
-  violin-7f67843  the same with that release. Its simulated guests send as many constant bytes, which is the same for a
-                  program that doesn't pack. So its memory isn't compared, and only the busy guest changes any.
   ssh             the same stream through ssh, in Xen's rounds, as `xl migrate` sends it
   zstd            the same through `zstd -1` and then ssh, as XCP-ng can pack it
 `xl` moves no disks. Here a disk goes through the same pipe before its guest, which doesn't write to it.

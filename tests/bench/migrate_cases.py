@@ -3,8 +3,7 @@ import dataclasses
 
 from line import FAR, FAST, LAN, WAN, Shape
 
-RELEASED = "violin-7f67843"
-SYSTEMS = ["violin", RELEASED, "ssh", "zstd"]
+SYSTEMS = ["violin", "ssh", "zstd"]
 METRICS = {"whole_s": "s", "pause_s": "s", "sent_mb": "MB", "cpu_s": "s"}
 RANDOM, TOPPED_UP = "random", "topped-up"  # dumps that migrate_samples.py derives
 BUSY_BYTES = 50_000_000
@@ -77,11 +76,9 @@ AIMS = [
     faster("wan-guest", 3, "ssh"),
     faster("wan-guest", 1, "zstd"),
     faster("wan-guest-image", 8, "ssh"),
-    faster("wan-environment", 10, RELEASED),
     Aim("wan-busy", "a pause of ≤ 0.5 s", ("wan-busy", "violin", "pause_s"), most=0.5),
     faster("wan-random", 0.95, "ssh"),
     faster("lan-guest", 2, "ssh"),
-    faster("fast-guest", 0.95, RELEASED),
     faster("fast-guest", 3, "ssh"),
     Aim("wan-cut", "it arrives after 1 order", ("wan-cut", "violin", "orders"), most=1),
     Aim("wan-cut", "≤ 1.1 × the bytes of wan-guest", ("wan-cut", "violin", "sent_mb"),

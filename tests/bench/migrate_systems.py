@@ -19,7 +19,7 @@ import uuid
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "net"))
 from lab import Lab, run, wait_for  # noqa: E402
 from line import TOOLS, Line  # noqa: E402
-from migrate_cases import BUSY_BYTES, CASES, RELEASED  # noqa: E402
+from migrate_cases import CASES  # noqa: E402
 from real_memory import MIB, PAGE, RealGuest, first_difference, give_dumps  # noqa: E402
 from ssh_server import Sshd  # noqa: E402
 
@@ -268,29 +268,12 @@ class Violin(System):
             compare_disks(self.sample(guest.disk), self.disk_file(self.destination, guest))
 
 
-class Released(Violin):
-    """Its simulated guests have no dumps: it sends as many constant bytes."""
-
-    def limit_pause(self):
-        """It has no such limit."""
-
-    def create(self, guest, words):
-        mib = self.mib(guest)
-        made = self.lab.guest(self.source, guest.name, memory=mib, maxmem=mib, used=mib, dirty=0, **words)
-        if not self.case.max_pause_ms:
-            return made["uuid"], contextlib.nullcontext()
-
-        # Its simulator limits a round to the used memory, and the last one to what is dirtied in a moment.
-        busy = f"load {guest.name} used={BUSY_BYTES / MIB} dirty=10000000"
-        return made["uuid"], self.after(mib / 10, lambda: self.source.sim(busy))
-
-
 def measure(lab, case, system, samples, cut_mb):
     if system == "line":
         line = Line(lab, case.line)
         return {"round_trip_ms": line.round_trip_ms(), "plain_tcp_mb_s": round(line.plain_tcp_mb_s(), 2)}
 
-    kind = {"violin": Violin, RELEASED: Released, "ssh": Pipe, "zstd": Pipe}[system]
+    kind = {"violin": Violin, "ssh": Pipe, "zstd": Pipe}[system]
     more = {"pack": "zstd -1 -q | ", "unpack": "zstd -d -q | "} if system == "zstd" else {}
     mover = kind(lab, case, samples, cut_mb, **more)
     mover.move_all()
@@ -300,10 +283,9 @@ def measure(lab, case, system, samples, cut_mb):
 def main():
     name, system, samples, cut_mb, *only = sys.argv[1:]
     case = dataclasses.replace(CASES[name], guests=tuple(g for g in CASES[name].guests if g.name in only or not only))
-    program = os.environ["LAST_RELEASE"] if system == RELEASED else None
     memory = tempfile.mkdtemp(prefix="violin-memory-", dir="/dev/shm")
     try:
-        with Lab(hosts=2, cpus=8, memory=8192, program=program, settings={"mode": "observe"}) as lab:
+        with Lab(hosts=2, cpus=8, memory=8192, settings={"mode": "observe"}) as lab:
             for h in lab.hosts:  # the guests' memory is in memory, and everything else on a disk
                 os.symlink(tempfile.mkdtemp(dir=memory), os.path.join(h.dir, "sim", "guests"))
             print(json.dumps(measure(lab, case, system, samples, float(cut_mb))))

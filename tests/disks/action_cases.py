@@ -329,7 +329,7 @@ def an_old_file_gets_another_use():
 
 
 def upgrade(host, meanwhile=lambda: None):
-    """Earlier releases wrote the same records, and no identities."""
+    """The agent starts with a record that has no identity."""
     ask(f"close {host}")
     os.unlink(*glob.glob(f"/media/{host}/*.identity"))
     meanwhile()
@@ -337,7 +337,7 @@ def upgrade(host, meanwhile=lambda: None):
 
 
 @test
-def records_of_an_earlier_release():
+def records_without_an_identity():
     put(ONE + "/older", "payroll")
     on_file("adopt")
     put(ask("migrate 0"), "ordered")
@@ -350,7 +350,7 @@ def records_of_an_earlier_release():
 
 
 @test
-def volumes_of_an_earlier_release():
+def volumes_without_an_identity():
     on_volume("adopt")
     made = int(time.time())
     wait_for("the volume is older than its next record", lambda: time.time() > made + 1.1)

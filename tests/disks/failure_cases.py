@@ -116,7 +116,7 @@ def the_source_has_lost_mappings():
 
 
 @test
-def a_snapshot_of_an_earlier_release_is_no_proof():
+def a_snapshot_without_a_seal_is_no_proof():
     """but it still migrates, and is rolled back to"""
     was = content(start())
     ask("snap 0 all,x", "migrate 0")

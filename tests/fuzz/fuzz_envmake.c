@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/daemon/convert/guests.h"
 #include "peer/daemon/provision/core.h"
 
 static int save(void *arg, enum provision_record kind, const struct vi_id *key, const uint8_t *data,
@@ -109,8 +110,8 @@ static void load_guest(struct provision *m, struct keeper *k, const struct vi_id
     (void)keeper_load(k, ROW_GUEST, key, row, len);
 }
 
-/* As guest_rows_convert() does. A row that can't be converted would keep its host from starting. */
-static void load_former(struct provision *m, struct keeper *k, enum guest_row format,
+/* As convert_guest_rows() does. A row that can't be converted would keep its host from starting. */
+static void load_former(struct provision *m, struct keeper *k, enum store_kind kind,
                         const uint8_t *data, size_t size)
 {
     uint8_t row[GUEST_ROW_MAX];
@@ -118,8 +119,8 @@ static void load_former(struct provision *m, struct keeper *k, enum guest_row fo
     struct vi_id key = {{0}};
 
     if (size > 5 + sizeof key.b)
-        memcpy(key.b, data + 5, sizeof key.b); /* where ROW_MADE has its UUID */
-    if (guest_row_decode(format, &key, &g, data, size))
+        memcpy(key.b, data + 5, sizeof key.b); /* where a row of STORE_KEPT has its UUID */
+    if (convert_guest_row(kind, &key, &g, data, size))
         return;
 
     int len = guest_row_encode(ROW_GUEST, &g, row, sizeof row);
@@ -143,8 +144,8 @@ static void feed(struct provision *m, struct keeper *k, const uint8_t *data, siz
         memcpy(key.b, data + 7, 16); /* where a guest's record has its own */
     (void)provision_load(m, now, PROVISION_RECORD_JOB, &key, data, size);
     load_guest(m, k, &key, data, size);
-    load_former(m, k, ROW_MIGRATED, data, size);
-    load_former(m, k, ROW_MADE, data, size);
+    load_former(m, k, STORE_MOVED, data, size);
+    load_former(m, k, STORE_KEPT, data, size);
     keeper_booted(k, &boot);
     provision_loaded(m, now);
     (void)provision_order(m, now, &job, &env, "e", PROVISION_LOOK, false, 0, NULL, why, sizeof why);

@@ -3,7 +3,7 @@ import os
 
 # From the ground up: a folder may include those above it in its list, itself, and what USES names.
 DAEMON = ["peer/daemon/" + f for f in """core net authority host envs apart ethernet places images shared handover standby federation
-          gains envmove queue provision guests disks policy power protect sleep remote operations owners snapshots edits
+          gains envmove queue provision guests disks policy convert power protect sleep remote operations owners snapshots edits
           backup replicas recovery usage answers service""".split()]
 PEER = ["peer/base", "peer/common/failure", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
         "peer/common/operation", "peer/root/supervisor", "peer/root/agent",
@@ -40,9 +40,9 @@ PUBLIC = {
     "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_changed.h", "rpc_check.h", "rpc_fields.h", "rpc_params.h", "rpc_request.h", "events.h", "history.h", "audit.h"},
     "peer/daemon/net": {"net.h"}, "peer/daemon/authority": {"authority.h"}, "peer/daemon/host": {"host.h", "gone.h", "mode.h", "quiesce.h", "stopped.h", "witness.h"}, "peer/daemon/envs": {"envs.h", "locks.h", "stored.h", "lookup.h", "named.h", "receivers.h", "record.h"},
     "peer/daemon/ethernet": {"ethernet.h"}, "peer/daemon/places": {"peers.h", "places.h", "ruled.h"}, "peer/daemon/images": {"images.h", "stored.h", "paths.h"}, "peer/daemon/handover": {"handover.h", "old_copies.h", "scans.h", "disk_line.h"},
-    "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"choice.h", "convert.h", "doubt.h", "edited.h", "failed.h", "jobs.h", "keeper.h", "manifest.h", "may_run.h", "order.h", "paths.h", "standalone.h", "record.h", "settings.h", "started.h", "status.h"},
+    "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"choice.h", "doubt.h", "edited.h", "failed.h", "jobs.h", "keeper.h", "manifest.h", "may_run.h", "order.h", "paths.h", "standalone.h", "record.h", "settings.h", "started.h", "status.h"},
     "peer/daemon/edits": {"edits.h"}, "peer/daemon/guests": {"release.h", "standalone.h", "guests.h", "config.h", "meant.h"},
-    "peer/daemon/gains": {"gains.h"}, "peer/daemon/queue": {"queue.h"},
+    "peer/daemon/gains": {"gains.h"}, "peer/daemon/queue": {"queue.h"}, "peer/daemon/convert": {"convert.h"},
     "peer/daemon/federation": {"federation.h", "abroad.h", "allow.h", "visitors.h"},
     "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"},
     "peer/daemon/provision": {"provision.h", "input.h", "deleted.h", "loads.h", "seed.h", "single.h"},

@@ -2,12 +2,12 @@
 """Guests that a release (RELEASED=PROGRAM) has shrunk and reweighted get back what their operator gave them."""
 from harness import main, test
 from lab import Lab, wait_for
-from releases import RELEASED, upgrade
+from releases import RELEASED, form, upgrade
 
 lab = Lab(hosts=2, memory=8192, settings={"evaluation-period": 1, "shrink-window": 10, "moves-per-hour": 0})
 old, observer = lab.hosts
 old.program = observer.program = RELEASED
-lab.form()
+form(lab)
 bridge = old.json("env", "create", "e")["bridge"]
 wait_for("both know the environment", lambda: observer.json("env", "list"))
 old.violin("mode", "auto")

@@ -217,7 +217,10 @@ def upgraded(hosts):
     other = domain[h.n % len(domain)]
 
     def f():
-        upgrade(*hosts, *([mars] if hosts == domain else []))
+        if hosts == domain:
+            upgrade(*domain, mars)
+            lab.wait_members(3, domain)
+        upgrade(h)  # otherwise a restart, so that the others have seen a host leave, as before the upgrade
         lab.wait_members(3, domain)
         versions = {x.name: x.status()["version"] for x in domain}
         wait_for("it knows each host's version",

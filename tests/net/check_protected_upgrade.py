@@ -6,7 +6,7 @@ import glob
 from harness import main, test
 from lab import Lab, wait_for
 from mortal import guests_of, kill, running_on
-from releases import RELEASED, steps, upgrade
+from releases import RELEASED, form, steps, upgrade
 
 lab = Lab(hosts=3, settings={"protect-tenure": 8, "settle-time": 0})
 
@@ -31,7 +31,7 @@ def protected_by_the_release():
     """with a disk that it writes to"""
     for h in lab.hosts:
         h.program = RELEASED
-    lab.form()
+    form(lab)
     first = lab.hosts[0]
     with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
         f.write("a kernel")

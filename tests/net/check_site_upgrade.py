@@ -7,7 +7,7 @@ import pathlib
 from harness import main, needs, part, test
 from lab import Lab, run, wait_for
 from lans import Lan, reaches
-from releases import RELEASED, steps
+from releases import RELEASED, form, steps
 
 MIB = 1 << 20
 lab = Lab(hosts=2, cpus=8, settings={"settle-time": 0, "mode": "observe"})
@@ -96,7 +96,7 @@ def released_site():
             f.write(f'disk-adopt = {{"{HERE}/xen"}}\n')
         office.bridge(h, "xenbr0")
         install(h, RELEASED)
-    lab.form()
+    form(lab)
     settle()
     order("env create office --bridge xenbr0")
     make_cluster()

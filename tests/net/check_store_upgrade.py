@@ -10,14 +10,14 @@ from pathlib import Path
 from harness import main, test
 from lab import ROOT, Lab, run, wait_for
 from mortal import guests_of, kill, running_on
-from releases import HOST_BY_HOST, RELEASED, release_offers, upgrade
+from releases import HOST_BY_HOST, RELEASED, form, release_offers, upgrade
 from sshd import make_key
 
 KEPT, MOVED, GUEST = 30, 33, 36  # enum store_kind
 lab = Lab(hosts=2, settings={"settle-time": 0})
 h1, h2 = lab.hosts
 h1.program = h2.program = RELEASED
-lab.form()
+form(lab)
 HAS_GRANTS = release_offers("--owner", "env", "grant")
 
 
@@ -90,6 +90,8 @@ def the_package_refuses_beside_an_older_host():
 def fail_during_the_conversion():
     """Nothing is converted then."""
     before = stored()
+    offline = run(lab.program, "-c", h1.conf, "leftovers", check=False)
+    assert offline.returncode == 1 and "start Violin once" in offline.stderr, offline
     h1.proc = subprocess.Popen(["ip", "netns", "exec", h1.ns, lab.program, "-c", h1.conf, "peer"],
                                stderr=subprocess.DEVNULL, start_new_session=True,
                                env={**os.environ, "VIOLIN_FAULT": "store.converting:stop"})

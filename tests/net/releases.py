@@ -5,7 +5,7 @@ they have stored."""
 import os
 import sys
 
-from lab import Host, run
+from lab import Host, Lab, run
 
 if "RELEASED" not in os.environ:
     sys.exit("RELEASED=PROGRAM is missing: `make check-upgrade` builds it")
@@ -16,6 +16,11 @@ HOST_BY_HOST = os.environ.get("HOST_BY_HOST") == "1"
 def release_offers(word: str, *command: str) -> bool:
     """Whether the release's help of that command has this word."""
     return word in run(RELEASED, *command, "--help", check=False).stdout.split()
+
+
+def form(lab: Lab) -> None:
+    """All members may operate, if the release knows that right."""
+    lab.form(invitation=["--operate"] if release_offers("--operate", "invite") else [])
 
 
 def steps(hosts: list[Host]) -> list[list[Host]]:

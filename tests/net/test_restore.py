@@ -209,7 +209,7 @@ def the_site_is_lost():
     assert advice == ["env create inside", "env create outside --shares 7 --strict"]
     for line in advice:
         order(line)
-    repack("wall", "sed -i s/networks/unknown/ backup.json")  # as in a backup of release 0773e67
+    repack("wall", "sed -i s/networks/unknown/ backup.json")  # a backup may lack that field
     assert "network card 2" in fails("guest restore changed.tar")
     cards = restore("changed.tar --name older --env inside,outside")["interfaces"]
     assert [card["environment"] for card in cards] == ["inside", "outside"]

@@ -76,7 +76,7 @@ class Debian:
                 with open(self.path("apt", name), "w") as f:
                     f.write(text)
             self.apt("update")
-            self.apt("autoclean")  # else an older version of a package might be unpacked over it
+            self.apt("autoclean")  # else a superseded package might be unpacked over it
             self.apt("install", "--download-only", *packages)
             self.merged(self.pkgs)
             sh("sh", "-ec", UNPACK, "sh", self.pkgs, *glob.glob(self.path("debs/*.deb")))

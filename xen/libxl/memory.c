@@ -204,7 +204,7 @@ static void note_boot(struct backend *lx, struct backend_dom *dom)
 {
     struct guest_memory m;
 
-    (void)backend_own_look(lx, dom); /* or it would take this note for an earlier release's */
+    (void)backend_own_look(lx, dom); /* or it would take its own memory from this note */
     if (!backend_memory_kept(lx, &dom->uuid, &m))
         backend_memory_keep(lx, &dom->uuid, dom->domid, backend_memory_boot(lx, dom));
 }

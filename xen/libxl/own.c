@@ -51,7 +51,7 @@ bool backend_own_seen(struct backend *lx, struct backend_dom *dom, uint64_t kb, 
 
     if (!kb)
         return false;
-    /* An earlier release has left only this note. */
+    /* A running guest may have only the note of its boot memory. */
     if (!o->weight.own && !load(lx, &dom->uuid, o) && backend_memory_kept(lx, &dom->uuid, &m) &&
         m.domid == dom->domid)
         o->kb = (struct own_value){m.boot_kb, kb, kb};

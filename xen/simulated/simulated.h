@@ -80,8 +80,8 @@
  *   reporter=violin|agent|tools|none|outside   who reports its memory; `violin` is the script
  *   hotplug=yes            it reports that it can take memory beyond its maximum
  *   freezes=no|yes|fails|briefly|later           how its agent answers a request to freeze; also
- * for `load`. later: its hooks don't end; at-once: it doesn't know `prepare`, as in earlier
- * releases deaf=yes               it ignores requests to shut down or reboot; also for `load`
+ *       for `load`. later: its hooks don't end
+ *   deaf=yes               it ignores requests to shut down or reboot; also for `load`
  *   rate=MIB working-set=MIB reads=MIB scans=MIB   its programs and its page cache (kernel.h);
  *                          all but the working set are per second; also for `load`
  *   rest=SECONDS           time until its balloon is at rest and the guest can be described

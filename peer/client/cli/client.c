@@ -95,6 +95,29 @@ static void name_caller(const struct cli_client *c)
         (void)send(c->fd, b, w.len, MSG_NOSIGNAL); /* the first call finds a failure */
 }
 
+static void write_params(struct vi_writer *w, const struct cli_param *p)
+{
+    vi_open_map(w);
+    for (; p && p->key; p++) {
+        if (!p->given || (p->type == PARAM_TEXT && !p->text))
+            continue;
+
+        vi_write_str(w, p->key);
+        if (p->type == PARAM_TEXT) {
+            vi_write_str(w, p->text);
+        } else if (p->type == PARAM_NUMBER) {
+            vi_write_uint(w, p->number);
+        } else if (p->type == PARAM_MAP) {
+            write_params(w, p->inner);
+        } else {
+            vi_write_array(w, (uint32_t)p->number);
+            for (uint64_t i = 0; i < p->number; i++)
+                vi_write_str(w, p->texts[i]);
+        }
+    }
+    vi_close(w);
+}
+
 /* Has the peer lead the next call to the guest or disk. Without one, it says that no call is to be
  * led anywhere unasked. */
 static void name_subject(const struct cli_client *c, const char *kind)
@@ -106,7 +129,7 @@ static void name_subject(const struct cli_client *c, const char *kind)
     vi_write_array(&w, 3);
     vi_write_uint(&w, 2);
     vi_write_str(&w, "follow");
-    cli_write_params(&w, kind ? CLI_PARAM(kind, c->name) : NULL);
+    write_params(&w, kind ? CLI_PARAM(kind, c->name) : NULL);
     if (!w.err)
         (void)send(c->fd, b, w.len, MSG_NOSIGNAL); /* the next call finds a failure */
 }
@@ -278,40 +301,12 @@ static const msgpack_object *notification_of(const struct cli_client *c, const c
     return is_it ? &o->via.array.ptr[2] : NULL;
 }
 
-void cli_write_params(struct vi_writer *w, const struct cli_param *p)
-{
-    if (p && p->type == PARAM_ENCODED) {
-        vi_write_encoded(w, p->inner, p->number);
-        return;
-    }
-
-    vi_open_map(w);
-    for (; p && p->key; p++) {
-        if (!p->given || (p->type == PARAM_TEXT && !p->text))
-            continue;
-
-        vi_write_str(w, p->key);
-        if (p->type == PARAM_TEXT) {
-            vi_write_str(w, p->text);
-        } else if (p->type == PARAM_NUMBER) {
-            vi_write_uint(w, p->number);
-        } else if (p->type == PARAM_MAP) {
-            cli_write_params(w, p->inner);
-        } else {
-            vi_write_array(w, (uint32_t)p->number);
-            for (uint64_t i = 0; i < p->number; i++)
-                vi_write_str(w, p->texts[i]);
-        }
-    }
-    vi_close(w);
-}
-
 int cli_send(struct cli_client *c, const char *method, const struct cli_param *params)
 {
     uint8_t head[128], bytes[PARAMS_MAX];
     struct vi_writer w, body;
     vi_writer_init(&body, bytes, sizeof bytes);
-    cli_write_params(&body, params);
+    write_params(&body, params);
     if (body.err)
         return cli_usage("the arguments are too long");
 

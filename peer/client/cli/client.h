@@ -67,7 +67,7 @@ void cli_disconnect(struct cli_client *c);
 struct cli_param {
     const char *key; /* NULL ends the list */
     bool given;      /* false: it is left out */
-    enum { PARAM_TEXT, PARAM_TEXTS, PARAM_NUMBER, PARAM_MAP, PARAM_ENCODED } type;
+    enum { PARAM_TEXT, PARAM_TEXTS, PARAM_NUMBER, PARAM_MAP } type;
     const char *text;
     const char *const *texts; /* `number` of them */
     uint64_t number;
@@ -84,11 +84,7 @@ struct cli_param {
 #define P_NUMBER_IF(given, key, n) {key, given, PARAM_NUMBER, .number = (n)}
 #define P_FLAG(key, on)            P_NUMBER_IF(on, key, 1)
 #define P_MAP(key, params)         {key, true, PARAM_MAP, .inner = (params)}
-#define P_ENCODED(map, len)        {"", true, PARAM_ENCODED, .inner = (map), .number = (len)}
 /* clang-format on */
-
-/* P_ENCODED() stands for a whole list. */
-void cli_write_params(struct vi_writer *w, const struct cli_param *p);
 
 /* Calls a method and waits for its answer. *result is valid until the next call. Returns 0, or an
  * exit status with the error printed (unless `quiet`). Notifications that come meanwhile are

@@ -38,28 +38,19 @@ static unsigned files(const char *folder, const char *end)
 }
 
 /* A guest that has left keeps a row, too. One that can't be decoded may be a later release's. */
-static void count_rows(struct store *s, enum store_kind kind, enum guest_row format, struct kept *n)
+static int count_kept(struct store *s, void *arg)
 {
+    struct kept *n = arg;
     struct guest_record g;
 
-    for (struct store_rows r = store_rows(s, kind); store_next(&r);) {
-        bool is_unread = guest_row_decode(format, &r.key, &g, r.value, r.len) != 0;
+    for (struct store_rows r = store_rows(s, STORE_GUEST); store_next(&r);) {
+        bool is_unread = guest_row_decode(ROW_GUEST, &r.key, &g, r.value, r.len) != 0;
 
         if (g.origin == ORIGIN_MADE)
             n->made++;
         else if (is_unread || guest_is_kept(&g))
             n->migrated++;
     }
-}
-
-static int count_kept(struct store *s, void *arg)
-{
-    struct kept *n = arg;
-
-    /* No peer may have converted the store yet. */
-    n->made = store_count(s, STORE_KEPT);
-    count_rows(s, STORE_MOVED, ROW_MIGRATED, n);
-    count_rows(s, STORE_GUEST, ROW_GUEST, n);
     n->protected = store_count(s, STORE_RECIPE);
     return CLI_OK;
 }

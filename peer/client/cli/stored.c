@@ -24,7 +24,11 @@ static int open_and_read(const struct config *c, cli_store_reader *read, void *a
     if (store_open_whole(&s, c->state_dir, why, sizeof why))
         return cli_fail("%s", why);
 
-    int status = read(s, arg);
+    int status = store_is_outdated(s)
+                     ? cli_fail("the database in %s isn't converted for this version yet: start "
+                                "Violin once",
+                                c->state_dir)
+                     : read(s, arg);
     if (store_unread(s))
         status = cli_fail("%s", store_error(s));
     store_close(s);

@@ -114,7 +114,7 @@ struct config {
     char hooks_dir[CONFIG_TEXT], hooks_user[CONFIG_TEXT];
     long hooks_timeout; /* s */
     /* No setting: what the file probably means otherwise, or would better say otherwise. Each is a
-     * line "FILE:LINE: sentence". Earlier releases read such a file, so it is no error. */
+     * line "FILE:LINE: sentence". It is no error, so that the peer still starts. */
     char doubts[CONFIG_DOUBTS];
 };
 

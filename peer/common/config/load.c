@@ -112,7 +112,7 @@ static void take_bare_letter(struct reading *r, const struct key *k, const struc
           k->name, bits ? "bits" : "bytes", *number, in_bits, v->text);
 }
 
-/* Earlier releases took 010 for an octal number. */
+/* 010 is ten, but its writer may have meant an octal number. */
 static int take_number(struct reading *r, const struct key *k, const struct config_value *v,
                        char *why, size_t cap)
 {
@@ -126,8 +126,7 @@ static int take_number(struct reading *r, const struct key *k, const struct conf
         double was = number;
         number = (double)strtol(v->text, &octal, 10);
         if (!*end && was != number)
-            doubt(r, v,
-                  "`%s` is read as %.0f; earlier releases took it for octal: remove the zeros",
+            doubt(r, v, "`%s` is read as %.0f, and not as an octal number: remove the zeros",
                   v->text, number);
         end = octal;
     }
@@ -147,7 +146,7 @@ static int take_number(struct reading *r, const struct key *k, const struct conf
     return 0;
 }
 
-/* Earlier releases dropped * and + behind a value without quotes. */
+/* * and + behind a value without quotes don't count. */
 static size_t without_signs(const struct config_value *v, const char *from, size_t n)
 {
     while (v->plain && n > 1 && strchr("*+", from[n - 1]))

@@ -9,7 +9,7 @@
 #include "peer/base/text.h"
 
 #define FORMAT 1
-/* With disks that are left out. Earlier releases would give a copy the original's shared disk. */
+/* With disks that are left out. A reader that overlooked them would share one with a copy. */
 #define FORMAT_PART 2
 #define VDEVS       (HV_DISKS_MAX * 16)
 #define BASE64      sodium_base64_VARIANT_ORIGINAL

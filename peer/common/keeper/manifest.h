@@ -15,7 +15,7 @@ struct manifest {
     struct hv_description guest; /* as it is started */
     char environment[MANIFEST_NAME];
     char owner[MANIFEST_NAME]; /* whose grant covered it; "": none did, or that isn't known */
-    /* Of each interface. Backups of earlier releases have only the first one's name. */
+    /* Of each interface. A backup may have only the first one's name. */
     struct manifest_network {
         char name[MANIFEST_NAME]; /* of its environment */
         char bridge[16];          /* the existing one that this is, or "" */

@@ -9,9 +9,7 @@
 #include "peer/common/keeper/settings.h"
 #include "xen/disks/disk.h"
 
-#define GUEST_VERSION    1
-#define MADE_TAG         3 /* among the messages of peer/daemon/provision/core_wire.c */
-#define MIGRATED_VERSION 1
+#define GUEST_VERSION 1
 /* So long an operator is reminded. It may be the same guest, which somebody started elsewhere while
  * this host was off. */
 #define NAMESAKE_FOR (24 * VI_HOUR)
@@ -25,12 +23,6 @@ struct disk_list {
     } disk[GUEST_DISKS];
 };
 
-struct row {
-    struct guest_record is;
-    bool kept;
-    bool off; /* ROW_MIGRATED */
-};
-
 /* clang-format off */
 static const struct codec disks_codec = CODEC(disk_list, CODEC_UNBOUNDED,
     F_LIST(disk_list, disk, n, F_TUPLE(
@@ -38,63 +30,37 @@ static const struct codec disks_codec = CODEC(disk_list, CODEC_UNBOUNDED,
         F_RANGE(disk_list, disk[0].sectors, 1, DISK_SECTORS_MAX),
         F_NIL_IF_ZERO(disk_list, disk[0].image, F_BYTES(disk_list, disk[0].image)))));
 
-static const struct codec owner_codec = CODEC(row, GUEST_ROW_MAX, F_TUPLE(
-    F_BYTES(row, is.owner.host),
-    F_ANY(row, is.owner.epoch),
-    F_ANY(row, is.owner.at)));
+static const struct codec owner_codec = CODEC(guest_record, GUEST_ROW_MAX, F_TUPLE(
+    F_BYTES(guest_record, owner.host),
+    F_ANY(guest_record, owner.epoch),
+    F_ANY(guest_record, owner.at)));
 
-static const struct codec guest_codec = CODEC(row, GUEST_ROW_MAX, F_TUPLE(
+static const struct codec guest_codec = CODEC(guest_record, GUEST_ROW_MAX, F_TUPLE(
     F_CONST(GUEST_VERSION),
-    F_RANGE(row, is.origin, ORIGIN_MADE, ORIGIN_XL),
-    F_BYTES(row, is.uuid),
-    F_BYTES(row, is.env),
-    F_TEXT(row, is.name),
-    F_BIN(row, is.description, is.len),
-    F_UINT(row, is.want, WANT_REMOVE),
-    F_BYTES(row, is.boot),
-    F_BOOL(row, is.begun),
-    F_BOOL(row, is.renews),
+    F_RANGE(guest_record, origin, ORIGIN_MADE, ORIGIN_XL),
+    F_BYTES(guest_record, uuid),
+    F_BYTES(guest_record, env),
+    F_TEXT(guest_record, name),
+    F_BIN(guest_record, description, len),
+    F_UINT(guest_record, want, WANT_REMOVE),
+    F_BYTES(guest_record, boot),
+    F_BOOL(guest_record, begun),
+    F_BOOL(guest_record, renews),
     F_TUPLE(
-        F_UINT(row, is.intent.kind, PLUG_EJECT),
-        F_NIL_IF_ZERO(row, is.intent.disk, F_BYTES(row, is.intent.disk)),
-        F_TEXT(row, is.intent.vdev)),
-    F_ANY(row, is.moved_at),
-    F_TEXT(row, is.namesake_on),
-    F_BYTES(row, is.job),
-    F_BYTES(row, is.maker),
-    F_UINT(row, is.number, UINT8_MAX),
-    F_BOOL(row, is.head),
-    F_CUSTOM(row, is.disks, guest_disks_write, guest_disks_read)));
-
-static const struct codec made_codec = CODEC(row, GUEST_ROW_MAX, F_TUPLE(
-    F_CONST(MADE_TAG),
-    F_BOOL(row, kept),
-    F_BYTES(row, is.uuid),
-    F_BYTES(row, is.env),
-    F_BYTES(row, is.job),
-    F_BYTES(row, is.maker),
-    F_UINT(row, is.number, UINT8_MAX),
-    F_BOOL(row, is.head),
-    F_UINT(row, is.want, WANT_REMOVE),
-    F_BYTES(row, is.boot),
-    F_BIN(row, is.description, is.len),
-    F_OPTIONAL(F_CUSTOM(row, is.disks, guest_disks_write, guest_disks_read))));
-
-static const struct codec migrated_codec = CODEC(row, GUEST_ROW_MAX, F_TUPLE(
-    F_CONST(MIGRATED_VERSION),
-    F_BOOL(row, kept),
-    F_TEXT(row, is.name),
-    F_ANY(row, is.moved_at),
-    F_BYTES(row, is.boot),
-    F_BOOL(row, is.begun),
-    F_BIN(row, is.description, is.len),
-    F_ADDED(F_TEXT(row, is.namesake_on), F_OPTIONAL(F_BOOL(row, off)))));
+        F_UINT(guest_record, intent.kind, PLUG_EJECT),
+        F_NIL_IF_ZERO(guest_record, intent.disk, F_BYTES(guest_record, intent.disk)),
+        F_TEXT(guest_record, intent.vdev)),
+    F_ANY(guest_record, moved_at),
+    F_TEXT(guest_record, namesake_on),
+    F_BYTES(guest_record, job),
+    F_BYTES(guest_record, maker),
+    F_UINT(guest_record, number, UINT8_MAX),
+    F_BOOL(guest_record, head),
+    F_CUSTOM(guest_record, disks, guest_disks_write, guest_disks_read)));
 /* clang-format on */
 
-static const struct codec *const codec_of[GUEST_ROWS] = {[ROW_OWNER] = &owner_codec,
-                                                         [ROW_GUEST] = &guest_codec,
-                                                         [ROW_MADE] = &made_codec,
-                                                         [ROW_MIGRATED] = &migrated_codec};
+static const struct codec *const codec_of[GUEST_ROWS] = {
+    [ROW_OWNER] = &owner_codec, [ROW_GUEST] = &guest_codec};
 
 /* The row of a guest that has left has `left` in the places of a kept guest's facts. */
 static void pack_left(struct guest_record *g)
@@ -114,65 +80,48 @@ static void unpack_left(struct guest_record *g)
 
 int guest_row_encode(enum guest_row row, const struct guest_record *g, uint8_t *out, size_t cap)
 {
-    struct row r = {*g, .kept = g->want != WANT_NOTHING, .off = g->want == WANT_STOP};
+    struct guest_record stored = *g;
     if (g->want == WANT_KILL)
-        r.is.want = WANT_STOP;
+        stored.want = WANT_STOP;
     if (g->origin == ORIGIN_MADE && g->begun) /* so the next process goes on with its start */
-        r.is.boot = (struct vi_id){0};
+        stored.boot = (struct vi_id){0};
     if (guest_has_left(g))
-        pack_left(&r.is);
-    return codec_encode(codec_of[row], &r, out, cap);
+        pack_left(&stored);
+    return codec_encode(codec_of[row], &stored, out, cap);
 }
 
-static bool finish_made(struct row *r, const struct vi_id *key)
+static bool finish_made(struct guest_record *g)
 {
-    struct guest_record *g = &r->is;
     struct hv_description d;
-    if ((r->kept && g->want == WANT_NOTHING) || (!r->kept && g->len > GUEST_MADE_DESCRIPTION) ||
-        hv_description_decode(&d, g->description, g->len) || !vi_id_equal(&d.uuid, &g->uuid) ||
-        !vi_id_equal(key, &g->uuid))
+    if ((!guest_is_kept(g) && g->len > GUEST_MADE_DESCRIPTION) ||
+        hv_description_decode(&d, g->description, g->len) || !vi_id_equal(&d.uuid, &g->uuid))
         return false;
 
-    g->origin = ORIGIN_MADE;
-    g->want = r->kept ? g->want : WANT_NOTHING;
-    g->begun = r->kept && vi_id_is_zero(&g->boot);
+    g->begun = guest_is_kept(g) && vi_id_is_zero(&g->boot);
     memcpy(g->name, d.name, sizeof g->name);
     return true;
 }
 
-static void finish_migrated(struct row *r)
+static bool finish_guest(struct guest_record *g, const struct vi_id *key)
 {
-    struct hv_description d;
-    r->is.origin = ORIGIN_MIGRATED;
-    r->is.want = !r->kept ? WANT_NOTHING : r->off ? WANT_STOP : WANT_RUN;
-    if (guest_described(&r->is, &d))
-        r->is.env = d.vifs[0].environment;
-}
+    if (!vi_id_equal(key, &g->uuid) || (g->origin == ORIGIN_XL && guest_is_kept(g)))
+        return false;
 
-static bool finish_guest(struct row *r, const struct vi_id *key)
-{
-    r->kept = guest_is_kept(&r->is);
-    if (guest_has_left(&r->is))
-        unpack_left(&r->is);
-    if (r->is.origin == ORIGIN_MADE)
-        return finish_made(r, key);
-    return vi_id_equal(key, &r->is.uuid) && !(r->is.origin == ORIGIN_XL && r->kept);
+    if (guest_has_left(g))
+        unpack_left(g);
+    return g->origin != ORIGIN_MADE || finish_made(g);
 }
 
 int guest_row_decode(enum guest_row row, const struct vi_id *key, struct guest_record *g,
                      const uint8_t *data, size_t len)
 {
-    struct row r;
-    memset(g, 0, sizeof *g);
-    if (codec_decode(codec_of[row], &r, data, len) || (row == ROW_MADE && !finish_made(&r, key)) ||
-        (row == ROW_GUEST && !finish_guest(&r, key)))
+    if (codec_decode(codec_of[row], g, data, len) || (row == ROW_GUEST && !finish_guest(g, key))) {
+        memset(g, 0, sizeof *g);
         return VI_EPROTO;
+    }
 
-    if (row == ROW_MIGRATED)
-        finish_migrated(&r);
-    r.is.owner.known = row == ROW_OWNER;
-    r.is.uuid = *key;
-    memcpy(g, &r.is, sizeof *g);
+    g->owner.known = row == ROW_OWNER;
+    g->uuid = *key;
     return 0;
 }
 

@@ -108,14 +108,7 @@ struct guest_record {
     uint8_t description[HV_DESCRIPTION_MAX];
 };
 
-enum guest_row {
-    ROW_OWNER,
-    ROW_GUEST,
-    /* A store of format 1 has one of these instead of ROW_GUEST. */
-    ROW_MADE,
-    ROW_MIGRATED,
-    GUEST_ROWS
-};
+enum guest_row { ROW_OWNER, ROW_GUEST, GUEST_ROWS };
 
 /* Returns the length or a vi_err. A guest that is still being made has WANT_NOTHING. */
 int guest_row_encode(enum guest_row row, const struct guest_record *g, uint8_t *out, size_t cap);

@@ -91,7 +91,7 @@ int authority_open(struct daemon *d, char *why, size_t cap)
         return VI_EIO;
     follow_clock(d);
     d->authority->enforce = true;
-    /* Release 0.6 let hosts without `operate` change environments, and new members refuse that. The
+    /* A stored environment may be signed by a host without `operate`, which new members refuse. The
      * wait lets later changes arrive first. */
     d->authority->sign_again_at = daemon_now() + VI_MIN;
     authority_issue_recover(d);

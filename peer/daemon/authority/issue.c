@@ -282,7 +282,7 @@ void authority_give_operate(void *daemon, const struct cert *admitted)
     sodium_memzero(secret, sizeof secret);
 }
 
-/* Earlier releases made theirs without the bit. */
+/* One of a year does, even without the bit. */
 bool authority_delegation_renews(const struct cert_delegation *e)
 {
     return (e->caps & CERT_CAPS_KNOWN) &&

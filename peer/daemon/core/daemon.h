@@ -60,6 +60,7 @@ struct daemon {
     struct disk_orders *disk_orders; /* disks/ */
     struct verifying *verifying;     /* disks/verify/ */
     struct operator_orders *orders;  /* policy/ */
+    struct convert *convert;
     struct power *power;
     struct protect *protect;
     struct sleep_daemon *sleep;

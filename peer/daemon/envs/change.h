@@ -2,14 +2,14 @@
  *
  * A record of record.h has several parts, and a host that changes one signs the whole record. If
  * two hosts do so before they have heard of each other, one record wins and lacks the other's
- * change. A lock would need a quorum, and earlier releases refuse records with further fields.
+ * change. A lock would need a quorum.
  *
  * So each change is also published by itself, as ENV_RECORD_CHANGE. Its key stands for the part, so
  * the gossip keeps the latest change of each part. A record that lacks such a change is signed
- * again with it. Only the whole records take effect, on earlier releases and in other domains, too.
+ * again with it. Only the whole records take effect, in other domains, too.
  *
- * Earlier releases publish no changes, and what is ordered there must not be taken for a loss.
- * Their records are known by a version without the mark of env_version_marked(). Pure. */
+ * A stored record may have a version without the mark of env_version_marked(). Its signer has
+ * published no changes, so what it lacks must not be taken for a loss. Pure. */
 #ifndef PEER_ENVS_CHANGE_H
 #define PEER_ENVS_CHANGE_H
 
@@ -89,7 +89,7 @@ uint64_t env_version_marked(uint64_t least);
 enum env_remedy {
     ENV_REMEDY_NONE,    /* the change has expired, or its record is still on the way */
     ENV_REMEDY_RESTORE, /* the record is signed again, with the change */
-    ENV_REMEDY_YIELD    /* an earlier release has signed the record, whose value counts */
+    ENV_REMEDY_YIELD    /* the record has no mark, so its value counts */
 };
 /* What is to be done if the record with this version lacks the change. */
 enum env_remedy env_change_remedy(const struct env_change *c, uint64_t record_version,

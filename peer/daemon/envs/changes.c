@@ -1,7 +1,7 @@
 /* Publishes and keeps the changes of change.h, and restores those that a record lacks.
  *
  * The record's signer restores them, since it has all changes that it made itself. Another host may
- * have the record without the change that explains it, which an earlier release can't pass on. So
+ * have the record without the change that explains it. So
  * others wait longer, and only act once they have the signer's change for that record. Should one
  * still restore an outdated change, the later one is restored in turn.
  */
@@ -164,7 +164,7 @@ static void supersede(struct daemon *d, const struct env *e, const struct env_ch
     publish(d, e, &v, c->head.version + 1);
 }
 
-static void yield_to_earlier_releases(struct daemon *d, const struct env *e)
+static void yield_to_unmarked_records(struct daemon *d, const struct env *e)
 {
     struct env_change c;
 
@@ -193,8 +193,8 @@ static void yield_to_absent_signers(struct daemon *d, const struct env *e)
 
 uint64_t envs_begin_version(struct daemon *d, struct env *e, uint64_t least)
 {
-    /* Afterwards nobody could tell that an earlier release has chosen these values. */
-    yield_to_earlier_releases(d, e);
+    /* Afterwards nobody could tell that these values are of an unmarked record. */
+    yield_to_unmarked_records(d, e);
     yield_to_absent_signers(d, e);
     envs_compare_soon(d, e);
     return env_version_marked(least);

@@ -61,10 +61,11 @@ int envs_check_limits(const struct env *e, unsigned number, const struct grant_s
     return 0;
 }
 
-/* ---- records of earlier releases ----
+/* ---- records without a list of guests ----
  *
- * Such a host drops the list of guests whenever it signs a grant, which would give the owner all
- * guests. So the last record with a list stays in the store, and that list still counts. */
+ * Such a grant is signed, so it can't be converted. If it follows one with a list, it would give
+ * the owner all guests. So the last record with a list stays in the store, and that list still
+ * counts. */
 
 bool envs_grant_lacks_guests(const struct env_grant *g)
 {

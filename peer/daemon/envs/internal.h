@@ -102,7 +102,7 @@ void envs_protection_resign(struct daemon *d, struct env *e, bool all);
 void envs_grant_came(struct daemon *d, const struct gossip_record *r);
 void envs_grant_load(struct daemon *d, struct env *e);
 void envs_grant_forget(struct daemon *d, const struct env *e);
-/* Does it cover all guests only because an earlier release has signed it? */
+/* Does it cover all guests only because its record has no list of them? */
 bool envs_grant_lacks_guests(const struct env_grant *g);
 /* Does this host know a list of guests that the record has lost? */
 bool envs_grant_needs_mending(struct daemon *d, const struct env *e);

@@ -5,8 +5,7 @@
  * with it, the nonce is a small number: one more than the last environment of this name had. So all
  * hosts create the same environment, and none that was removed returns. Where guests are made with
  * it, the nonce is random, since two hosts must not both make guests of one environment. Then there
- * are two of one name, and that with the smaller nonce comes first, on all hosts alike. Older
- * versions of Violin always take a random nonce. */
+ * are two of one name, and that with the smaller nonce comes first, on all hosts alike. */
 #include "peer/daemon/envs/internal.h"
 
 #include <stdio.h>

@@ -194,7 +194,7 @@ struct grant_size {
 /* The guests that a grant covers beside the nodes and the head. They are known by hashes of their
  * names, since a guest of `xl` may have another UUID at each start. */
 struct grant_guests {
-    bool only_named; /* false: all guests of the environment, as in earlier releases' grants */
+    bool only_named; /* false: all guests of the environment */
     unsigned n;
     uint8_t named[GRANT_NAMED][GRANT_NAME_TAG];
 };
@@ -211,7 +211,7 @@ struct env_grant {
     bool may_rebuild;
     unsigned max_snapshots; /* that the owner may have of each guest */
     /* The last time that it was changed after its end, like `until`. So a host that was away can
-     * tell whether an extension came in time. 0: an earlier release has signed it. */
+     * tell whether an extension came in time. 0: its record ends before `guests`. */
     uint32_t lapsed;
 };
 

@@ -168,8 +168,8 @@ bool env_change_has_expired(const struct env_change *c, vi_time wall)
     return wall > ENV_CHANGE_LIFE && c->head.version < (uint64_t)(wall - ENV_CHANGE_LIFE);
 }
 
-/* The mark is in the lowest bits. An earlier release spoils it when it adds 1 or ENV_CHANGE_COUNTS.
- * When it takes the time instead, it hits the mark once in MARK_SPAN times. */
+/* The mark is in the lowest bits. Adding 1 or ENV_CHANGE_COUNTS to a version spoils it, and a plain
+ * time has it once in MARK_SPAN times. */
 static uint64_t with_mark(uint64_t version)
 {
     return version - version % MARK_SPAN + (MARK + version / ENV_CHANGE_COUNTS) % MARK_SPAN;
@@ -184,9 +184,9 @@ enum env_remedy env_change_remedy(const struct env_change *c, uint64_t record_ve
 {
     if (env_change_has_expired(c, wall) || record_version < c->record_version)
         return ENV_REMEDY_NONE;
-    if (c->is.part == ENV_PART_GUESTS) /* an earlier release drops it, which widens the grant */
+    if (c->is.part == ENV_PART_GUESTS) /* an unmarked record lacks it, which widens the grant */
         return ENV_REMEDY_RESTORE;
     if (c->is.part == ENV_PART_RECEIVER || c->is.part == ENV_PART_RUN_TIME)
-        return ENV_REMEDY_RESTORE; /* it drops these, too, and no operator means that */
+        return ENV_REMEDY_RESTORE; /* it lacks these, too, and no operator means that */
     return record_version == with_mark(record_version) ? ENV_REMEDY_RESTORE : ENV_REMEDY_YIELD;
 }

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
-#include "peer/common/keeper/convert.h"
 #include "peer/common/keeper/standalone.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/shared/shared.h"
@@ -99,11 +98,6 @@ int guests_open(struct daemon *d, char *why, size_t cap)
     d->keeper = keeper_new(&d->me.id, &hooks);
     if (!d->guests || !d->keeper)
         return vi_fail(VI_ENOMEM, why, cap, "out of memory");
-
-    int err = guest_rows_convert(d->store, daemon_fault, d);
-    if (err)
-        return vi_fail(err, why, cap, "the records of guests can't be converted: %s",
-                       store_error(d->store));
     return 0;
 }
 
@@ -135,13 +129,6 @@ void guests_load(struct daemon *d)
     /* If there were too many, whole records have their places first. */
     load_rows(d, ROW_GUEST);
     load_rows(d, ROW_OWNER);
-
-    unsigned unread = store_count(d->store, STORE_KEPT) + store_count(d->store, STORE_MOVED);
-    if (unread)
-        daemon_warn(d, WARN_GUEST,
-                    "%u record(s) of guests from before an upgrade can't be used; those guests "
-                    "aren't started",
-                    unread);
 }
 
 void guests_boot(struct daemon *d)

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/array.h"
 #include "peer/base/err.h"
 
 struct journal_search {
@@ -61,18 +60,15 @@ static bool is_of_this_host(const struct guest_record *g)
 /* All at once, since the store reads one kind at a time. NULL: there is no memory. */
 static struct guest_record *read_records(struct store *s, unsigned *n)
 {
-    static const struct {
-        enum store_kind kind;
-        enum guest_row row;
-    } formats[] = {{STORE_GUEST, ROW_GUEST}, {STORE_KEPT, ROW_MADE}, {STORE_MOVED, ROW_MIGRATED}};
     struct guest_record *all = calloc(KEEPER_GUESTS, sizeof *all);
 
     *n = 0;
-    for (size_t i = 0; all && i < ARRAY_SIZE(formats); i++)
-        for (struct store_rows r = store_rows(s, formats[i].kind); store_next(&r);)
-            if (*n < KEEPER_GUESTS &&
-                !guest_row_decode(formats[i].row, &r.key, &all[*n], r.value, r.len))
-                *n += is_of_this_host(&all[*n]);
+    if (!all)
+        return NULL;
+
+    for (struct store_rows r = store_rows(s, STORE_GUEST); store_next(&r);)
+        if (*n < KEEPER_GUESTS && !guest_row_decode(ROW_GUEST, &r.key, &all[*n], r.value, r.len))
+            *n += is_of_this_host(&all[*n]);
     return all;
 }
 

@@ -15,11 +15,6 @@
 #include "peer/daemon/host/lookup.h"
 #include "peer/daemon/host/names.h"
 
-/* A format that takes the guest's name twice. */
-#define HOST_WEIGHT_LOST                                                                           \
-    "an earlier release may have overwritten the CPU weight of %s, so it is reset: `xl "           \
-    "sched-credit2 -d %s -w N` sets yours"
-
 /* The hypervisor's latest list of guests. */
 struct host_guests {
     bool known;           /* a list has come since this process began */
@@ -179,7 +174,7 @@ struct agent_client *host_agent(const struct daemon *d);
  * guests are on their way. */
 bool host_recovered(const struct daemon *d);
 void host_set_recovered(struct daemon *d);
-/* Does the list have the operator's memory and weights, which an earlier release didn't note? */
+/* Does the list have the operator's memory and weights? peer/daemon/convert/ sees to that. */
 bool host_recalled(const struct daemon *d);
 void host_set_recalled(struct daemon *d);
 

@@ -81,9 +81,6 @@ struct operator_orders {
     bool said_empty; /* an event has said that the host can be switched off */
     vi_time placement_again;
     vi_time lacking_since; /* guarantees.c; 0: every guest has what is its own */
-    int64_t recall_from;   /* recall.c: the next domain id */
-    unsigned recalling;    /* its requests that are under way */
-    vi_time recalled_at;   /* when the last of them has ended */
 
     bool reported; /* reports.c: an urgent one has come */
     vi_time reports_after;
@@ -125,9 +122,6 @@ void policy_drain_turn(struct daemon *d, vi_time now);
 /* guarantees.c. The guest's `min-memory`, else its environment's, else this host's; 0: none. */
 uint64_t policy_min_kb(const struct daemon *d, const struct hv_guest *g, const struct env *e);
 void policy_warn_of_guarantees(struct daemon *d, vi_time now);
-
-/* recall.c: before each evaluation. */
-void policy_recall(struct daemon *d);
 
 /* history.c */
 void policy_fetch_history(struct daemon *d, const struct vi_id *guest, const struct vi_id *from);

@@ -285,7 +285,6 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     (void)host_promised(d, HOST_BY_ANY, &s->reserved_kb, &s->reserved_pct);
     host_snapshot_taken(d, s->reserved_kb);
     d->orders->figures_of = host_figures_of(d);
-    policy_recall(d);
     list_guests(d, s);
     for (const struct env *e = envs_first(d); e && s->n_envs < POLICY_ENVS; e = envs_next(d, e))
         if (e->local_guests)

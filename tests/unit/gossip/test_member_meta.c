@@ -18,12 +18,12 @@ static struct gossip_member saying(const char *text)
 
 static void a_version_comes_back(void **state)
 {
-    struct gossip_member m = saying("0.3.0+1a2b3c4");
+    struct gossip_member m = saying("1.2.3+1a2b3c4");
     struct representative_meta r;
     (void)state;
 
     assert_true(member_meta_version(&m, version));
-    assert_string_equal(version, "0.3.0+1a2b3c4");
+    assert_string_equal(version, "1.2.3+1a2b3c4");
     assert_false(member_meta_copy(&m, &copy));
 
     representative_meta_decode(&r, m.meta, m.meta_len);
@@ -32,7 +32,7 @@ static void a_version_comes_back(void **state)
 
 static void a_long_version_is_cut(void **state)
 {
-    struct gossip_member m = saying("0.3.0+0123456789012345678901234567890123456789");
+    struct gossip_member m = saying("1.2.3+0123456789012345678901234567890123456789");
     (void)state;
 
     assert_int_equal(m.meta_len, GOSSIP_META_MAX);
@@ -69,7 +69,7 @@ static void release_0_2_says_neither(void **state)
 static void nothing_follows_the_address_of_a_copy(void **state)
 {
     const struct gossip_addr at = {.len = 7, .b = {4, 28, 243, 192, 0, 2, 1}};
-    struct gossip_member m = saying("0.3.0+1a2b3c4");
+    struct gossip_member m = saying("1.2.3+1a2b3c4");
     (void)state;
 
     m.meta_len = member_meta_put_copy(m.meta, &at);

@@ -246,7 +246,7 @@ int route_state(const char *name, enum route route, struct route_state *s, char 
 enum layout {
     LINEAR_OR_COPYING,
     HOLDING,
-    HOLDING_ALONE /* as an earlier release leaves it: the guest's device is the mirror itself */
+    HOLDING_ALONE /* only found, never made: the guest's device is the mirror itself */
 };
 
 /* *first is the device that the table names first. */

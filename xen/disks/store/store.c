@@ -245,7 +245,7 @@ static void read_folder(struct disk_store *s, DIR *d)
         if (!strcmp(ending, ".disk"))
             load(s, e->d_name);
         else if (!strcmp(ending, ".img") || !strcmp(ending, ".disk" FILE_UNFINISHED) ||
-                 !strcmp(ending, FILE_UNFINISHED) /* of release 0.2 */)
+                 !strcmp(ending, FILE_UNFINISHED))
             sweep(s, e->d_name);
         else if (!vi_id_parse(&key, text))
             read_other_file(s, &key, ending);

@@ -84,8 +84,8 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
 /* Removes that device. VI_ESTATE while somebody has it open. */
 int disk_store_release(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
 
-/* Gives the records of earlier releases an identity, where more than their path speaks for it. */
-void disk_store_learn_identities(const struct disk_store *s);
+/* xen/disks/convert_stored.c: call it once the store knows its users. */
+void disk_store_convert(const struct disk_store *s);
 /* Has another volume or file the copy's path? It is quick, and so doesn't ask ZFS. */
 bool disk_store_seems_replaced(const struct disk_store *s, const struct disk_record *r);
 /* Call it before a true copy is copied or enlarged. VI_ESTATE: it was replaced, and no guest has

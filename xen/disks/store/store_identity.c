@@ -1,7 +1,7 @@
 /* Proves that a volume or file outside the folder is still the copy that its record means. See
  * store_internal.h.
  *
- * The proof is in the file ID.identity beside the record, which earlier releases ignore. A volume
+ * The proof is in the file ID.identity beside the record. A volume
  * of the pool has VOLUME.identity, since it may outlast its record. */
 #include <fcntl.h>
 #include <string.h>
@@ -82,67 +82,11 @@ void store_record_contents(const struct disk_store *s, const struct disk_record 
         write_proof(s, r, &p);
 }
 
-/* ---- a record without a proof, as earlier releases wrote it */
-
-/* Only Violin gives such a name, which has digits of a random id. */
-static bool is_set_aside(const struct disk_record *r)
-{
-    uint64_t sectors, used;
-
-    if (!disk_is_at_home(r) || !strcmp(r->below, r->home.path))
-        return false;
-    return !home_measure(r->home.kind, r->below, &sectors, &used) && sectors >= r->sectors;
-}
-
-/* Renaming a file changes its ctime, too. */
-static bool is_older_than_record(const struct disk_store *s, const struct disk_record *r)
-{
-    struct stat file, record;
-
-    return !lstat(r->below, &file) && S_ISREG(file.st_mode) &&
-           !fstatat(s->fd, file_of(&r->id, ".disk").name, &record, 0) &&
-           disk_nanoseconds(file.st_ctim) <= disk_nanoseconds(record.st_mtim);
-}
-
-static bool is_older_volume(const struct disk_store *s, const struct disk_record *r)
-{
-    struct disk_home h;
-    uint64_t sectors;
-
-    if (r->kind == DISK_TRUE || !home_of_path(&h, r->below, false) || h.kind == HOME_FILE ||
-        h.kind == HOME_DEVICE || disk_sectors(r->below, &sectors) || sectors != r->sectors)
-        return false;
-
-    int64_t made_at = volume_made_at(h.kind, h.path);
-    return made_at > 0 && made_at < disk_store_since(s, &r->id);
-}
-
-static bool has_other_evidence(const struct disk_store *s, const struct disk_record *r)
-{
-    struct note note;
-
-    disk_store_note_of(s, r, &note);
-    return is_set_aside(r) || is_older_than_record(s, r) ||
-           store_device_state(s, r) == DEVICE_FITS ||
-           (r->kind == DISK_STANDBY && note_read(&note)) || is_older_volume(s, r);
-}
-
-static bool learn(const struct disk_store *s, const struct disk_record *r)
-{
-    if (!has_other_evidence(s, r))
-        return false;
-    store_record_identity(s, r);
-    store_record_contents(s, r);
-    return true;
-}
-
-void disk_store_learn_identities(const struct disk_store *s)
+bool store_has_identity(const struct disk_store *s, const struct disk_record *r)
 {
     struct proof p;
 
-    for (const struct disk_record *r = s->disks; r < s->disks + s->n; r++)
-        if (r->below[0] && !read_proof(s, r, &p))
-            (void)learn(s, r);
+    return read_proof(s, r, &p);
 }
 
 /* ---- proving */
@@ -171,7 +115,7 @@ enum copy_identity store_identify(const struct disk_store *s, const struct disk_
                    ? COPY_UNPROVEN
                    : COPY_GONE;
     if (!read_proof(s, r, &was))
-        return learn(s, r) ? COPY_SAME : COPY_UNPROVEN;
+        return COPY_UNPROVEN;
     if (!vi_id_equal(&was.object, &is.object))
         return COPY_REPLACED;
 

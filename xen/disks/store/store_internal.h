@@ -161,6 +161,7 @@ enum copy_identity { COPY_SAME, COPY_GONE, COPY_REPLACED, COPY_UNPROVEN };
 
 enum copy_identity store_identify(const struct disk_store *s, const struct disk_record *r);
 enum copy_identity store_identify_volume(const struct disk_store *s, const char *volume);
+bool store_has_identity(const struct disk_store *s, const struct disk_record *r);
 /* What is at its path is the copy from now on. False: that can't be stored. */
 bool store_record_identity(const struct disk_store *s, const struct disk_record *r);
 bool store_record_volume(const struct disk_store *s, const char *volume);

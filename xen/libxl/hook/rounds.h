@@ -9,7 +9,7 @@
 #define HOOK_FILE     "rounds.so"
 #define HOOK_VARIABLE "VIOLIN_ROUNDS"
 
-/* A single byte, as an agent expects it that still runs after an upgrade. */
+/* A single byte. */
 #define HOOK_ROUND_ENDED 'r'
 
 /* Only about a guest whose memory is scanned. Each is a struct hook_report. */

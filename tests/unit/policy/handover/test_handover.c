@@ -473,8 +473,6 @@ static void records_there_and_back(void **state)
     strcpy(h.why, "because");
     n = handover_record_encode(&h, HANDOVER_DEST_OWNED, b, HANDOVER_RECORD_MAX);
     assert_true(n > 0);
-    assert_int_equal(b[0], 0x9a); /* ten fields, version 1 */
-    assert_int_equal(b[1], 1);
     memset(&r, 0, sizeof r);
     assert_int_equal(handover_record_decode(&r, b, (size_t)n), 0);
     assert_int_equal(r.recorded, HANDOVER_DEST_OWNED);

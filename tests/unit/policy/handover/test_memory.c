@@ -231,6 +231,40 @@ static void records_have_its_memory(void **state)
     }
 }
 
+/* A journal may have these. Version 3 lacks the disks' wishes, 2 the memory too, and 1 the disks.
+ */
+static void shorter_records_are_read(void **state)
+{
+    struct handover h = {.role = HANDOVER_DESTINATION, .came_kb = 122944, .guest = guest}, r;
+    uint8_t b[HANDOVER_RECORD_MAX];
+    struct vi_reader fields;
+    (void)state;
+
+    h.guest.n_disks = 1;
+    h.guest.disks[0] = (struct handover_disk){.id = id[2], .sectors = 8, .generation = 1};
+    size_t len = (size_t)handover_record_encode(&h, HANDOVER_DEST_RESTORED, b, sizeof b);
+    vi_reader_init(&fields, b, len);
+    assert_int_equal(vi_read_array(&fields, 14), 14);
+    for (unsigned i = 0; i < 10; i++)
+        vi_read_skip(&fields);
+    size_t disks_at = (size_t)(fields.p - b);
+    vi_read_skip(&fields);
+    size_t wish_at = (size_t)(fields.p - b) - 1; /* an empty text */
+
+    b[disks_at + 1]--; /* the number of the disk's fields */
+    memmove(b + wish_at, b + wish_at + 1, --len - wish_at);
+    const size_t length[] = {[1] = disks_at, wish_at, len};
+    const uint8_t array_of[] = {[1] = 0x9a, 0x9b, 0x9e};
+    for (uint8_t version = 1; version <= 3; version++) {
+        b[0] = array_of[version];
+        b[1] = version;
+        assert_int_equal(handover_record_decode(&r, b, length[version]), 0);
+        assert_string_equal(r.guest.name, guest.name);
+        assert_int_equal(r.guest.disks[0].sectors, version > 1 ? 8 : 0);
+        assert_int_equal(r.came_kb, version > 2 ? 122944 : 0);
+    }
+}
+
 static bool for_two_minutes(void *arg)
 {
     (void)arg;
@@ -269,6 +303,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(more_about_memory, set_up, tear_down),
         cmocka_unit_test_setup_teardown(settings_beside_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(records_have_its_memory, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(shorter_records_are_read, set_up, tear_down),
     };
     if (sodium_init() < 0)
         return 1;

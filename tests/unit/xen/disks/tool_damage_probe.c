@@ -265,7 +265,7 @@ static void other_sectors_are_refused(void)
 
 /* ---- what an agent leaves */
 
-/* A mirror as a release before this one makes it, with a second leg that leads nowhere. */
+/* A guest's device that is a mirror itself, with a second leg that leads nowhere. */
 static struct nbd *leave_mirror(const char *log, const char *features, int pair[2])
 {
     char below[DISK_PATH], table[DM_TEXT * 2];
@@ -278,7 +278,7 @@ static struct nbd *leave_mirror(const char *log, const char *features, int pair[
     return other;
 }
 
-static void earlier_release_leaves_mirrors(void)
+static void device_is_a_mirror(void)
 {
     begin_case(IN_FILE, false, 1);
     for (int holds = 0; holds < 2; holds++) {
@@ -605,7 +605,7 @@ static const struct {
     {"sectors of 4 KiB stay in a migration, and after a boot", large_sectors_migrate},
     {"sectors of 4 KiB stay in a takeover", large_sectors_stand_by},
     {"a volume with other sectors is refused", other_sectors_are_refused},
-    {"the mirrors of an earlier release are understood", earlier_release_leaves_mirrors},
+    {"a device that is a mirror itself is understood", device_is_a_mirror},
     {"a device that an agent has left suspended goes on", agent_leaves_suspension},
     {"an agent that is killed at any time costs the guest only a wait", agent_is_killed},
     {"without standby and agent, a failed flush isn't forgotten",

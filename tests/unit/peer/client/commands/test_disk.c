@@ -292,7 +292,7 @@ static void test_copies(void **unused)
     uint8_t buf[DISKCOPY_MAX + 1];
     int n = diskcopy_ask(&id, buf);
     (void)unused;
-    assert_int_equal(n, 20); /* [1, disk], as released hosts expect */
+    assert_int_equal(n, 20); /* [1, disk] */
     assert_int_equal(decode_as(diskcopy_question, &got, buf, (size_t)n), 0);
     assert_true(vi_id_equal(&id, &got.disk) && !got.restored);
     for (int cut = 0; cut < n; cut++)

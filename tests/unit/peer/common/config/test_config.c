@@ -251,8 +251,8 @@ static void test_utf16_is_refused(void **unused)
     assert_non_null(strstr(why, "a.conf:1: this file is not a text in UTF-8"));
 }
 
-/* The release before this one accepted these, and mostly took them for something else. They are no
- * errors, so that its files still start the peer. */
+/* These are probably meant otherwise. They are no errors, so that such a file still starts the
+ * peer. */
 static void test_doubts(void **unused)
 {
     static const struct {

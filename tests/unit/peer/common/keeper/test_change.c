@@ -1,13 +1,10 @@
-/* Changes of a guest's record, its row, and the conversion of earlier rows. */
-#include <sqlite3.h>
+/* Changes of a guest's record, and its row. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "peer/base/rng.h"
 #include "peer/common/keeper/change.h"
-#include "peer/common/keeper/convert.h"
 #include "peer/common/keeper/failed.h"
 #include "tests/unit/unit.h"
 
@@ -134,70 +131,12 @@ static void test_damaged_rows(void **unused)
     }
 }
 
-static void put_former(struct store *s, enum guest_row format, uint8_t number)
-{
-    const struct guest_record g = sample(number);
-    uint8_t row[GUEST_ROW_MAX];
-    int len = guest_row_encode(format, &g, row, sizeof row);
-
-    assert_int_equal(
-        store_put(s, format == ROW_MADE ? STORE_KEPT : STORE_MOVED, &g.uuid, row, (size_t)len), 0);
-}
-
-/* Guest 2 is in both kinds, and guest 4 can't be read. */
-static void fill_as_format_1(struct store *s, const char *file)
-{
-    sqlite3 *db;
-
-    put_former(s, ROW_MADE, 1);
-    put_former(s, ROW_MADE, 2);
-    put_former(s, ROW_MIGRATED, 2);
-    put_former(s, ROW_MIGRATED, 3);
-    assert_int_equal(store_put(s, STORE_KEPT, &(struct vi_id){{4}}, "?", 1), 0);
-    assert_int_equal(sqlite3_open(file, &db), SQLITE_OK);
-    assert_int_equal(sqlite3_exec(db, "PRAGMA user_version = 1", NULL, NULL, NULL), SQLITE_OK);
-    sqlite3_close(db);
-}
-
-static void test_conversion_fails_at_each_write(void **unused)
-{
-    char dir[] = "/tmp/violin-convert-XXXXXX", file[64], why[600];
-    struct guest_record g;
-
-    (void)unused;
-    assert_non_null(mkdtemp(dir));
-    snprintf(file, sizeof file, "%s/violin.db", dir);
-    struct store *s = store_open(dir, why, sizeof why);
-    fill_as_format_1(s, file);
-
-    for (unsigned write = 1; write <= 8; write++) {
-        store_fail_after(s, write);
-        assert_int_equal(guest_rows_convert(s, NULL, NULL), VI_EIO);
-        assert_true(store_is_outdated(s) && !store_count(s, STORE_GUEST));
-        assert_int_equal(store_count(s, STORE_KEPT) + store_count(s, STORE_MOVED), 5);
-    }
-
-    store_fail_after(s, 0);
-    assert_int_equal(guest_rows_convert(s, NULL, NULL), 0);
-    assert_true(!store_is_outdated(s) && store_count(s, STORE_GUEST) == 3);
-    assert_int_equal(store_count(s, STORE_KEPT) + store_count(s, STORE_MOVED), 1);
-    for (struct store_rows r = store_rows(s, STORE_GUEST); store_next(&r);) {
-        assert_int_equal(guest_row_decode(ROW_GUEST, &r.key, &g, r.value, r.len), 0);
-        assert_int_equal(g.origin, r.key.b[0] == 3 ? ORIGIN_MIGRATED : ORIGIN_MADE);
-        assert_true(g.want == WANT_STOP && g.env.b[0] == 9);
-    }
-
-    store_close(s);
-    assert_true(!unlink(file) && !rmdir(dir));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_only_a_refusal_keeps_a_disk_owned),
                                        cmocka_unit_test(test_renames),
                                        cmocka_unit_test(test_only_a_local_disk_may_be_a_failed_one),
                                        cmocka_unit_test(test_a_swapped_shared_volume_is_noticed),
-                                       cmocka_unit_test(test_damaged_rows),
-                                       cmocka_unit_test(test_conversion_fails_at_each_write)};
+                                       cmocka_unit_test(test_damaged_rows)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,26 +32,12 @@ static void test_comes_back(void **unused)
     (void)unused;
     for (unsigned i = 0; i < 3; i++) {
         g = sample(sizes[i]);
-        int n = guest_row_encode(ROW_MIGRATED, &g, b, sizeof b);
+        int n = guest_row_encode(ROW_GUEST, &g, b, sizeof b);
         assert_true(n > 0);
-        assert_int_equal(guest_row_decode(ROW_MIGRATED, &key, &back, b, (size_t)n), 0);
+        assert_int_equal(guest_row_decode(ROW_GUEST, &key, &back, b, (size_t)n), 0);
         assert_memory_equal(&g, &back, sizeof g);
-        assert_int_equal(guest_row_encode(ROW_MIGRATED, &g, b, (size_t)n - 1), VI_EFULL);
+        assert_int_equal(guest_row_encode(ROW_GUEST, &g, b, (size_t)n - 1), VI_EFULL);
     }
-}
-
-/* A record from before the last field. */
-static void test_without_a_namesake(void **unused)
-{
-    struct guest_record g = sample(40), back;
-    uint8_t b[GUEST_ROW_MAX];
-    int n = guest_row_encode(ROW_MIGRATED, &g, b, sizeof b);
-    (void)unused;
-    assert_int_equal(b[0], 0x98); /* an array of 8 */
-    b[0] = 0x97;
-    memset(g.namesake_on, 0, sizeof g.namesake_on);
-    assert_int_equal(guest_row_decode(ROW_MIGRATED, &key, &back, b, (size_t)n - 6), 0);
-    assert_memory_equal(&g, &back, sizeof g);
 }
 
 /* The warning ends after a day, also if the clock was months ahead when the guest was noted. */
@@ -76,17 +62,17 @@ static void test_parts_and_other_bytes(void **unused)
     uint8_t b[GUEST_ROW_MAX], other[GUEST_ROW_MAX + 1] = {0};
     (void)unused;
     g = sample(40);
-    int n = guest_row_encode(ROW_MIGRATED, &g, b, sizeof b);
+    int n = guest_row_encode(ROW_GUEST, &g, b, sizeof b);
     assert_true(n > 0);
     for (int i = 0; i < n; i++)
-        assert_int_equal(guest_row_decode(ROW_MIGRATED, &key, &back, b, (size_t)i), VI_EPROTO);
+        assert_int_equal(guest_row_decode(ROW_GUEST, &key, &back, b, (size_t)i), VI_EPROTO);
     memcpy(other, b, (size_t)n);
-    assert_int_equal(guest_row_decode(ROW_MIGRATED, &key, &back, other, (size_t)n + 1), VI_EPROTO);
+    assert_int_equal(guest_row_decode(ROW_GUEST, &key, &back, other, (size_t)n + 1), VI_EPROTO);
     for (int i = 0; i < n; i++) { /* whatever it decodes to is within its bounds */
         for (unsigned v = 0; v < 256; v++) {
             memcpy(other, b, (size_t)n);
             other[i] = (uint8_t)v;
-            if (!guest_row_decode(ROW_MIGRATED, &key, &back, other, (size_t)n))
+            if (!guest_row_decode(ROW_GUEST, &key, &back, other, (size_t)n))
                 assert_true(back.len <= sizeof back.description &&
                             memchr(back.name, 0, sizeof back.name));
         }
@@ -95,8 +81,8 @@ static void test_parts_and_other_bytes(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_comes_back), cmocka_unit_test(test_without_a_namesake),
-        cmocka_unit_test(test_how_long_it_warns), cmocka_unit_test(test_parts_and_other_bytes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_comes_back),
+                                       cmocka_unit_test(test_how_long_it_warns),
+                                       cmocka_unit_test(test_parts_and_other_bytes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

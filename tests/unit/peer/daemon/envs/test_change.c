@@ -109,7 +109,7 @@ static void test_a_key_stands_for_the_part(void **state)
                           &(struct env_value){ENV_PART_ALLOWED, .domain = "venus"}));
 }
 
-static void test_what_an_earlier_release_signs_stands(void **state)
+static void test_an_unmarked_record_stands(void **state)
 {
     unsigned seed = SEED;
     (void)state;
@@ -134,7 +134,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_part_fits_and_damage_shows),
                                        cmocka_unit_test(test_values_that_no_record_can_have),
                                        cmocka_unit_test(test_a_key_stands_for_the_part),
-                                       cmocka_unit_test(test_what_an_earlier_release_signs_stands)};
+                                       cmocka_unit_test(test_an_unmarked_record_stands)};
 
     print_message("seed %d\n", SEED);
     return sodium_init() < 0 || crypto_sign_seed_keypair(pk, sk, (uint8_t[32]){1}) ||

@@ -323,8 +323,8 @@ static void only_disks_in_the_pool_have_snapshots(void **state)
     assert_int_equal(disk_store_pool(store).reserved, 4 * SECTORS);
 }
 
-/* Its simulated hosts took them without a pool, as ordinary files. */
-static void those_of_an_earlier_release_still_work(void **state)
+/* A simulated host may have them as ordinary files. */
+static void those_without_a_pool_still_work(void **state)
 {
     char pattern[80];
     glob_t all;
@@ -400,7 +400,7 @@ int main(void)
         TEST(a_restore_needs_the_pool_of_the_snapshots),
         TEST(an_overcommitted_pool_fills_up),
         TEST(only_disks_in_the_pool_have_snapshots),
-        TEST(those_of_an_earlier_release_still_work),
+        TEST(those_without_a_pool_still_work),
         cmocka_unit_test(a_damaged_question_is_refused_or_valid),
         cmocka_unit_test(a_damaged_record_is_refused_or_valid),
     };

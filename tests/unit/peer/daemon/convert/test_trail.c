@@ -1,7 +1,7 @@
 /* An earlier release's records lead back to what the operator had set. */
 #include <string.h>
 
-#include "peer/daemon/policy/trail.h"
+#include "peer/daemon/convert/trail.h"
 #include "tests/unit/unit.h"
 
 static struct trail weight, mib;

@@ -1,17 +1,34 @@
 /* Once after an upgrade, finds the weights and the memory that an earlier release has overwritten
  * without a note (trail.h), and tells the hypervisor that they are the guests' own. */
-#include "peer/daemon/policy/internal.h"
+#include "peer/daemon/convert/convert.h"
 
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/err.h"
 #include "peer/base/log.h"
-#include "peer/daemon/policy/trail.h"
+#include "peer/common/keeper/keeper.h"
+#include "peer/daemon/convert/trail.h"
+#include "peer/daemon/envs/envs.h"
+#include "peer/daemon/host/host.h"
 
 /* In the store: the lowest domain id that is still to be looked at. Lists are sorted by it. */
 #define NEXT    "recall-from"
 #define ALL     INT64_MAX
 #define AT_ONCE 32 /* other requests to the agent shouldn't wait behind them */
+
+/* A format that takes the guest's name twice. */
+#define WEIGHT_LOST                                                                                \
+    "an earlier release may have overwritten the CPU weight of %s, so it is reset: `xl "           \
+    "sched-credit2 -d %s -w N` sets yours"
+
+struct convert {
+    int64_t from;       /* as NEXT */
+    unsigned telling;   /* requests that are under way */
+    vi_time told_at;    /* when the last of them has ended */
+    vi_time figures_of; /* of the list that was looked at last */
+};
 
 struct recall {
     struct trail_host host;
@@ -44,8 +61,8 @@ static void on_told(void *arg, int err, const char *detail)
     if (err == VI_ECANCELED)
         return;
 
-    d->orders->recalling--;
-    d->orders->recalled_at = daemon_now();
+    d->convert->telling--;
+    d->convert->told_at = daemon_now();
     host_look_again(d);
     if (err)
         vi_log(VI_LOG_WARN, "policy", "a guest's configured weight or memory stays lost: %s",
@@ -56,7 +73,7 @@ static void tell(struct daemon *d, const struct hv_guest *g, enum hv_setting wha
 {
     struct hypervisor *h = host_hypervisor(d);
     if (h->ops->change && !h->ops->change(h, g->domid, &g->uuid, what, (uint64_t)value, on_told, d))
-        d->orders->recalling++;
+        d->convert->telling++;
 }
 
 static bool has_migrated(const struct daemon *d, const struct vi_id *guest)
@@ -81,7 +98,7 @@ static void conclude(struct daemon *d, const struct trail_host *h, const struct 
 
     if (weight < 1) {
         tell(d, g, HV_SET_OWN_WEIGHT, weight_as_made(d, g));
-        daemon_record(d, EVENT_OF_GUEST, g->name, HOST_WEIGHT_LOST, g->name, g->name);
+        daemon_record(d, EVENT_OF_GUEST, g->name, WEIGHT_LOST, g->name, g->name);
     } else if (weight != g->own_weight) {
         tell(d, g, HV_SET_OWN_WEIGHT, fmin(weight, HV_WEIGHT_MAX));
     }
@@ -102,7 +119,7 @@ static void reset_guests_that_are_off(struct daemon *d)
             continue;
 
         if (!keeper_change(d->keeper, g, &(struct guest_change){GUEST_WEIGH, .weight = HV_WEIGHT}))
-            daemon_record(d, EVENT_OF_GUEST, g->is.name, HOST_WEIGHT_LOST, g->is.name, g->is.name);
+            daemon_record(d, EVENT_OF_GUEST, g->is.name, WEIGHT_LOST, g->is.name, g->is.name);
     }
 }
 
@@ -128,16 +145,27 @@ static int64_t recall_from(struct daemon *d, int64_t from)
     return g ? g->domid : ALL;
 }
 
-void policy_recall(struct daemon *d)
+int convert_weights_open(struct daemon *d)
 {
-    if (host_recalled(d) || !host_guests(d)->known)
+    if (!(d->convert = calloc(1, sizeof *d->convert)))
+        return VI_ENOMEM;
+
+    d->convert->from = store_number(d->store, NEXT, 0);
+    if (d->convert->from == ALL)
+        host_set_recalled(d);
+    return 0;
+}
+
+/* Takes one step for each new list of guests. */
+void convert_weights_turn(struct daemon *d)
+{
+    struct convert *c = d->convert;
+    if (host_recalled(d) || !host_guests(d)->known || host_figures_of(d) == c->figures_of)
         return;
 
-    int64_t *from = &d->orders->recall_from;
-    if (!*from)
-        *from = store_number(d->store, NEXT, 0);
-    if (*from != ALL)
-        *from = recall_from(d, *from);
-    if (*from == ALL && !d->orders->recalling && host_figures_of(d) > d->orders->recalled_at)
+    c->figures_of = host_figures_of(d);
+    if (c->from != ALL)
+        c->from = recall_from(d, c->from);
+    if (c->from == ALL && !c->telling && c->figures_of > c->told_at)
         host_set_recalled(d);
 }

@@ -1,5 +1,5 @@
 /* See trail.h. */
-#include "peer/daemon/policy/trail.h"
+#include "peer/daemon/convert/trail.h"
 
 #include <math.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Follows an earlier release's changes of a guest's weight or memory back through the history, to
  * the value that its operator had set. Pure. */
-#ifndef PEER_POLICY_TRAIL_H
-#define PEER_POLICY_TRAIL_H
+#ifndef PEER_CONVERT_TRAIL_H
+#define PEER_CONVERT_TRAIL_H
 
 #include "peer/daemon/core/events.h"
 
