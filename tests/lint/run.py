@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """run.py [FOLDER]: the rules of the house that a compiler doesn't check, over the tracked files of FOLDER (this repository).
 
-layout.py: who may include whom. source.py: what a C file may do. text.py: how long a document's paragraphs may be."""
+layout.py: who may include whom. source.py: what a C file may do. text.py: how long a document's paragraphs may be.
+releases.py: who may speak of releases."""
 import os, re, subprocess, sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import layout, source, text
+import layout, releases, source, text
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 found = []
@@ -46,6 +47,12 @@ def check_documents():
             text.check(f.read(), lambda n, t, path=path: say(path, n, t))
 
 
+def check_releases():
+    for path in tracked(":!*/corpus/*"):
+        with open(path, encoding="utf-8", errors="replace") as f:
+            releases.check(path, f.read(), lambda n, t, path=path: say(path, n, t))
+
+
 def tracked(*patterns):
     files = subprocess.run(["git", "ls-files", *patterns], stdout=subprocess.PIPE, text=True, check=True).stdout.split()
     return [f for f in files if os.path.exists(f)]
@@ -75,6 +82,7 @@ def main():
         if n > 25:
             say(f, 0, f"{n} C files; 25 at most: divide the folder")
     check_documents()
+    check_releases()
     print("\n".join(found) if found else "lint: nothing found")
     return 1 if found else 0
 

@@ -3,7 +3,10 @@
 import os, subprocess, sys, tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+EARLIER = "earlier"  # so that this file passes the rule
 GOOD = {
+    "deploy/CHANGELOG.md": f"Hosts of an {EARLIER} release must stop.\n",
+    "xen/disks/hold.h": "/* An earlier agent's hold lasts 0.5 s, and a later release may say more. */\n",
     "peer/base/err.h": "int vi_err(void);\n",
     "peer/base/err.c": '#include "peer/base/err.h"\n\nint vi_err(void)\n{\n    return 0;\n}\n',
     "peer/daemon/net/net.h": '#include "peer/base/err.h"\n',
@@ -31,6 +34,9 @@ BROKEN = [
     ("a function that nobody calls", "peer/daemon/host/extra.c", "int nobody_calls_it(void)\n{\n    return 0;\n}\n", "nobody else calls nobody_calls_it()"),
     ("a README paragraph over 60 words", "peer/README.md", "word " * 61 + "\n", "a paragraph of 61 words; 60 at most"),
     ("a table cell over 30 words", "deploy/README.md", "| a | " + "word " * 31 + "|\n", "a table cell of 31 words; 30 at most"),
+    ("a comment about releases", "xen/names.c", f"/* It is for an {EARLIER}\n * release. */\n", "names.c:1: `earlier"),
+    ("a name about releases", "tests/net/test_x.py", f"def of_an_{EARLIER}_release():\n", "only the conversions and the changelog"),
+    ("a page about releases", "deploy/doc/x.md", "Hosts of " + "0.5 tell none.\n", "only the conversions and the changelog"),
     ("work left for nobody", "xen/names.c", "/* TO" + "DO */\n", "no work left for nobody"),
 ]
 
