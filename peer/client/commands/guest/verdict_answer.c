@@ -56,8 +56,7 @@ static void read_numbers(struct verdict_facts *f, const msgpack_object *n)
     f->measured = cli_get(n, "cpu_demand_pct") != NULL;
     f->cpu.vcpus = number(n, "vcpus");
     f->cpu.used_pct = number(n, "cpu_used_pct");
-    f->cpu.wait_pct =
-        cli_get_number(n, "cpu_wait_pct", number(n, "cpu_demand_pct") - f->cpu.used_pct);
+    f->cpu.wait_pct = number(n, "cpu_wait_pct");
 
     f->disk.mib_s = number(n, "disk_mib_s");
     f->disk.wait_pct = number(n, "disk_wait_pct");
