@@ -91,7 +91,7 @@ static struct operation running;
 
 static inline void step_operation(void)
 {
-    static uint8_t reply[65536];
+    uint8_t reply[65536];
     vi_time now = running.answered + running.rest;
     char why[VI_SENTENCE];
     struct vi_reader r;
