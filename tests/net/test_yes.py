@@ -2,19 +2,26 @@
 """Whatever destroys data, or may run a guest twice or give a disk two writers, needs an answer or `--yes`.
 
 Each command is listed here, as harmless or with lines that need a yes. Those are given in every way that is no yes,
-and must change nothing. Then they get their yes, and must change something, which shows that they were meant."""
+and must change nothing. Then they get their yes, and must change something, which shows that they were meant.
+
+Each method is listed, too. Those that destroy, and those lines with their yes, are refused to all without the right."""
+import base64
 import contextlib
 import hashlib
 import os
 import pty
 import re
 import signal
+import socket
 import subprocess
 from pathlib import Path
+
+import msgpack
 
 import lost_site
 from harness import main, part, test
 from lab import ROOT, Lab, call, run, wait_for
+from methods import DESTROYING, HARMLESS_METHODS, listed_methods
 from mortal import kill, running_on
 from sshd import make_key, read
 
@@ -396,6 +403,122 @@ def an_adoption():
         lost_site.replicate_abroad(home, receiver, "away")
         lost_site.lose_and_recover(home, receiver)
         need_yes(lab, of_operator(receiver), OF_RECOVERY)
+
+
+part("rights")
+
+
+@test
+def each_method_is_classified():
+    """and none that destroys is open to those who may only look"""
+    access = listed_methods()
+    harmless = {name for names in HARMLESS_METHODS.values() for name in names.split()}
+
+    new = access.keys() - harmless - DESTROYING.keys()
+    assert not new, f"add {sorted(new)} to methods.py, as harmless or as destroying"
+    assert not (harmless | DESTROYING.keys()) - access.keys() and not harmless & DESTROYING.keys()
+    assert not [name for name in DESTROYING if "RPC_READ" in access[name]]
+
+
+def errors_of(path, *calls):
+    """The calls share a connection. A success is None."""
+    with socket.socket(socket.AF_UNIX) as s:
+        s.settimeout(120)
+        s.connect(path)
+        answers = msgpack.Unpacker(s.makefile("rb", 0), raw=False)
+        for method, params in calls:
+            s.sendall(msgpack.packb([0, 1, method, params]))
+            error = next(answers)[2]
+            yield error and error["message"]
+
+
+def lines_with_yes(lab):
+    """Those for states that this site lacks name no real migration or lost disk."""
+    point = lab.hosts[0].json("guest", "points", "shop-1")["points"][1]["name"]
+    for line in NEED_YES:
+        yield line.format(dir=lab.dir, owner="host1", point=point, id="0" * 32) + " --yes"
+
+
+@contextlib.contextmanager
+def site_with_strangers():
+    """host1 has all that the lines and methods name. host2 lacks `operate`, and host3 is another domain."""
+    with Lab(hosts=3, memory=4096) as lab:
+        h1, plain, partner = lab.hosts
+        lost_site.start(h1, "home")
+        do(h1, "image add " + write(lab, "vmlinuz", "a kernel"), "image add " + write(lab, "unused", "an image"))
+        wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in h1.json("members")))
+        do(h1, "env create office", "env create lent", "env create hers", "disk create spare 1M", "disk create data 1M",
+           *(f"env create {env} --guests {n} {SMALL} --disk 1M" for env, n in (("web", 5), ("shop", 2), ("db", 1))),
+           *["env replicate shop --every 1h --keep 20 --now"] * 3,
+           "env stop web --force", "env snapshot web one", "guest snapshot web-1 own",
+           f"guest backup web-1 {lab.dir}/web-1.tar",
+           *(f"guest create {name} --env office {SMALL} --disk 1M --off" for name in ("single", "old", "db", "news")))
+        for name in "new", "news", "mail":
+            write(lab, f"{name}.cfg",
+                  f"name='{name}'\ntype='pvh'\nkernel='vmlinuz'\nmemory=64\nvif=['bridge=office']\n")
+        do(h1, f"guest apply {lab.dir}/mail.cfg --off", "guest add-disk mail 1M")
+        write(lab, "web.env", 'name = web\nguests = 4\nkernel = vmlinuz\nmemory = 64\ndisk = {"1M"}\n')
+        write(lab, "shop.env", "name = shop\nreplicate = yes\nreplica-keep = 1\n")
+
+        h1.violin("env", "protect", "db", "--disks", check=False)
+        assert h1.json("env", "show", "db")["protect"] != "no"
+
+        plain.violin("join", "--host", plain.name, h1.json("invite")["token"])
+        plain.start()
+        lab.wait_members(2, [h1, plain])
+        lost_site.federate(partner, "away")
+        do(h1, *(f"env allow {env} away" for env in ("web", "shop", "db", "office", "lent")))
+        for h in plain, partner:
+            wait_for(f"{h.name} knows them", lambda: {"web", "lent"} <= {e["name"] for e in h.json("env", "list")}, 120)
+        yield lab
+
+
+def by_full_names(text):
+    return re.sub(r"(?<!\S)(web|shop|db|lent|mail|single|old)(-\S+)?(?!\S)", r"\g<0>@home", text)
+
+
+def state_of_first(lab):
+    return {fact for fact in state_at_rest(lab) if fact[0] == "host1"}
+
+
+@test
+def strangers_destroy_nothing():
+    """a host without `operate`, also one that ignores that; another domain; the owner of another environment"""
+    with site_with_strangers() as lab:
+        h1, plain, partner = lab.hosts
+        key = make_key(lab, "ada") + ".pub"
+        do(h1, f"env grant hers --owner ada --ssh-key {key} --max-snapshots 1 --rebuild yes")
+        login = "owner.login", {"key": hashlib.sha256(base64.b64decode(read(key).split()[1])).hexdigest()}
+        aim = "host.use", {"host": h1.name}
+        before = state_of_first(lab)
+
+        for order in DESTROYING.items():
+            aimed, error = errors_of(plain.socket, aim, order)
+            assert not aimed and re.search("operate|only for a command that is used on it", error or ""), (order, error)
+            admitted, error = errors_of(h1.socket + ".owners", login, order)
+            assert not admitted and error, order
+            assert "no living member" in next(errors_of(partner.socket, aim))
+
+        for line in lines_with_yes(lab):
+            for aimed in line, f"--host {h1.name} {line}":
+                status, said = without_terminal(of_operator(plain)(aimed))
+                assert status, (aimed, said)
+        assert not (changes := before ^ state_of_first(lab)), changes
+
+        for host, name in (plain, str), (partner, by_full_names):
+            host.stop()
+            host.start({"VIOLIN_IGNORES_RIGHTS": "1"})
+            wait_for("it knows where web is", lambda: host.json("env", "show", "web")["hosts"], 120)
+            for line in lines_with_yes(lab):
+                without_terminal(of_operator(host)(name(line)))
+            for method, params in DESTROYING.items():
+                named = {key: name(value) if isinstance(value, str) else value for key, value in params.items()}
+                list(errors_of(host.socket, (method, named)))
+            assert not (changes := before ^ state_of_first(lab)), (host.name, changes)
+
+        for line in [*lines_with_yes(lab), *(line.replace("1", "web-1") + " --yes" for line in list(OF_OWNERS)[:3])]:
+            assert without_terminal(of_owner(h1, key)(line))[0], line
+        assert not (changes := before ^ state_of_first(lab)), changes
 
 
 part("migrations")

@@ -9,6 +9,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import namesakes
+import rightless
 import shift
 from plan import PLAN, SEED, number
 from site_loss import lose_sites
@@ -19,8 +20,10 @@ Result = collections.namedtuple("Result", "given succeeded happened cpu failures
 COMMANDS = number("COMMANDS", 600)  # of each seed
 SITES = number("SITES", 1)  # losses of the home, after those
 NAMESAKES = number("NAMESAKES", 30)  # commands for guests of one name in both domains, between those two
+RIGHTLESS = number("RIGHTLESS", 40)  # commands of a host without `operate`, after the namesakes
 EVERY_KIND_FROM = 1800
-VARIABLES = "HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS SITES NAMESAKES".split()
+VARIABLES = """HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS SITES NAMESAKES
+               RIGHTLESS""".split()
 
 
 def operate(world):
@@ -30,6 +33,8 @@ def operate(world):
         shift.work(world, math.inf, COMMANDS)
     if NAMESAKES:
         namesakes.play(world, NAMESAKES)
+    if RIGHTLESS:
+        rightless.play(world, RIGHTLESS)
     lose_sites(world, SITES)
 
 
