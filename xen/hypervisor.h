@@ -120,6 +120,8 @@ struct hv_report {
     bool hotplug; /* the guest would use memory beyond the maximum that it booted with */
 };
 
+#define HV_VLANS 48
+
 struct hv_guest {
     uint32_t domid;
     struct vi_id uuid;
@@ -153,7 +155,9 @@ struct hv_guest {
     struct hv_file files[HV_FILES_MAX];
     struct hv_report report;
     bool movable;
-    char why_not[96]; /* the first of its obstacles, as far as it fits */
+    char
+        vlans[HV_VLANS]; /* of a port that has others than its bridge gives; the agent reads them */
+    char why_not[96];    /* the first of its obstacles, as far as it fits */
     struct obstacles obstacles;
     bool pauses; /* it can't migrate live, but stands still while all of its memory is copied */
     enum hv_not_live not_live;

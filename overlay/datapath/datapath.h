@@ -125,6 +125,9 @@ void datapath_set_tap(struct datapath *d, const struct vi_id *env, int fd, bool 
 /* Shows the bridge that this MAC address is behind the environment's TAP now, by a frame as QEMU
  * and Xen send it for a guest that has migrated: a reverse ARP request (RFC 903). */
 void datapath_show(struct datapath *d, const struct vi_id *env, const uint8_t mac[6]);
+/* Gives the bridge another short frame. */
+void datapath_write(struct datapath *d, const struct vi_id *env,
+                    const uint8_t frame[FRAME_ANNOUNCEMENT]);
 /* Adds a queue to the same TAP, for the next thread that has none, and takes ownership of `fd`. A
  * queue that no thread needs is closed. */
 void datapath_add_queue(struct datapath *d, const struct vi_id *env, int fd);

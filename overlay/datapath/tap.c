@@ -145,10 +145,19 @@ void datapath_add_queue(struct datapath *d, const struct vi_id *env, int fd)
 
 void datapath_show(struct datapath *d, const struct vi_id *env, const uint8_t mac[6])
 {
+    uint8_t frame[FRAME_ANNOUNCEMENT];
+
+    frame_announce(frame, mac);
+    datapath_write(d, env, frame);
+}
+
+void datapath_write(struct datapath *d, const struct vi_id *env,
+                    const uint8_t frame[FRAME_ANNOUNCEMENT])
+{
     uint8_t b[DATAPATH_VNET_HDR + FRAME_ANNOUNCEMENT] = {0};
     const struct taps *t;
     unsigned slot;
-    frame_announce(b + DATAPATH_VNET_HDR, mac);
+    memcpy(b + DATAPATH_VNET_HDR, frame, FRAME_ANNOUNCEMENT);
     pthread_mutex_lock(&d->owner);
     t = atomic_load(&d->taps);
     slot = t ? slot_of(t, env, false) : SWITCH_ENVS;

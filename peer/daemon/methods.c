@@ -144,7 +144,7 @@ const struct rpc_entry methods[] = {
     {"env.move.cancel", envmove_do_env_move_cancel, RPC_ROOT | RPC_OTHERS, "id"},
     {"env.grant", owners_do_env_grant, RPC_ROOT,
      "name owner ssh_keys max_guests max_mib max_vcpus max_disk_mib until include rebuild "
-     "max_snapshots user_data added_keys"},
+     "max_snapshots user_data added_keys keep_guests"},
     {"env.ungrant", owners_do_env_ungrant, RPC_ROOT, "name"},
     {"env.grants", owners_do_env_grants, RPC_READ, ""},
     {"env.limit", answers_do_env_limit, RPC_ROOT, "name bandwidth_mib_s"},

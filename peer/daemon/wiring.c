@@ -443,7 +443,8 @@ static const struct images_hooks images_hooks = {.kept_guest = guests_next_descr
                                                  .protected_guest = protect_needs_image,
                                                  .point = replicas_need_image,
                                                  .is_replicated = replicas_offer_image,
-                                                 .is_ordered = provision_offers_image};
+                                                 .is_ordered = provision_offers_image,
+                                                 .is_standby = protect_offers_image};
 
 /* ---- handover/ ---- */
 
@@ -457,6 +458,7 @@ static void arrived(struct daemon *d, const struct handover_guest *g, const stru
 static void describe(struct daemon *d, const struct vi_id *guest, struct hv_description *out)
 {
     guests_describe(d, guest, out);
+    guests_describe_vlans(d, guest, out);
     quotas_describe(d, guest, out);
     visitor_describe(d, guest, out);
 }

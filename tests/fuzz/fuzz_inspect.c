@@ -19,6 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
     image_inspect(path, "image", IMAGE_FOR_ANYTHING, &added);
     image_inspect(path, "image", IMAGE_FOR_BIOS, &booted);
+    (void)image_needs_firmware(path);
     close(fd);
     if (added.refusal[0] && !booted.refusal[0])
         abort();

@@ -16,10 +16,18 @@ h1, h2 = lab.hosts
 ada, bob, cy = (make_key(lab, name) + ".pub" for name in ("ada", "bob", "cy"))
 SMALL = "--kernel vmlinuz --memory 64 --disk 4M"
 CTRL_D = b"\x04"
+# As far as the choice of the type goes: GRUB in the boot sector, and ext4.
+DEBIAN = (b"GRUB ".ljust(510, b"\1") + b"\x55\xaa").ljust(1024 + 56, b"\0") + b"\x53\xef".ljust(1 << 20, b"\0")[:-1080]
 
 
 def do(line, h=h1):
     return h.order(*line.split())
+
+
+def fails(line):
+    r = h1.violin(*line.split(), check=False, timeout=120)
+    assert r.returncode == 1, r
+    return r.stderr
 
 
 def write(name, data):
@@ -45,7 +53,7 @@ def form():
     """two hosts with a kernel and a cloud image"""
     lab.form()
     do("image add " + write("vmlinuz", b"a kernel"))
-    do("image add " + write("debian", os.urandom(510) + b"\x55\xaa" + bytes((1 << 20) - 512)))
+    do("image add " + write("debian", DEBIAN))
     for h in lab.hosts:
         wait_for("load is known", lambda: all("mode" in m for m in h.json("members")))
 
@@ -107,21 +115,21 @@ def a_covered_name_gives_the_owner_no_other_guest():
     do("guest remove scratch --yes")
 
     refused(create("scratch", "chem"))
-    refused("guest clone payroll scratch")
-    refused("guest clone payroll chem-7")
+    refused("guest clone payroll scratch --env chem")
+    refused("guest clone payroll chem-7 --env chem")
     refused("guest rename payroll scratch")
-    refused(f"guest restore {lab.dir}/payroll.tar --name scratch")
-    refused(f"guest restore {lab.dir}/payroll.tar --name chem-head")
+    refused(f"guest restore {lab.dir}/payroll.tar --name scratch --env chem")
+    refused(f"guest restore {lab.dir}/payroll.tar --name chem-head --env chem")
     refused(f"guest restore {lab.dir}/operators.tar")
     do(create("scratch", "office"))
     refused("guest edit scratch", input=do("guest edit scratch --print").stdout.replace("=office", "=chem"))
     do("guest remove scratch --yes")
-    assert "ada" not in do("guest clone payroll copy").stdout and not adas()
+    assert "ada" not in do("guest clone payroll copy --env chem").stdout and not adas()
 
     do(f"guest restore {lab.dir}/adas.tar")
     assert adas() == ["scratch"]
     do("env grant chem --include all")
-    assert "ada can use it" in do("guest clone scratch more").stdout
+    assert "ada can use it" in do("guest clone scratch more --env chem").stdout
     do("env ungrant chem")
 
 
@@ -162,8 +170,9 @@ def a_new_owner():
              lambda: "no template" not in do(f"env grant cloud --owner ada --ssh-key {ada}").stderr)
     assert "doesn't allow" in owner(ada, "rebuild 1 --yes", 1) and opens_for() == [ada, "of-ada"]
 
-    said = do(f"env grant cloud --owner bob --ssh-key {bob} --rebuild yes").stderr
-    assert "files of ada" in said and "former user data" in said, said
+    to_bob = f"env grant cloud --owner bob --ssh-key {bob} --rebuild yes"
+    assert "have files there: cloud-1" in fails(to_bob) and "cloud-1" in owner(ada, "show")
+    assert "former user data" in do(to_bob + " --keep-guests").stderr
     assert "add `--yes`" in owner(bob, "rebuild 1", 1)
     do("guest lock cloud-1")
     assert "is locked" in owner(bob, "rebuild 1 --yes", 1) and lab.where("cloud-1")
@@ -185,9 +194,47 @@ def a_new_owner():
     owner(cy, "rebuild 1 --yes")
     assert opens_for() == [cy, "of-cy"]
 
-    assert "user data of bob" in do("env ungrant cloud").stderr
-    assert "new nodes get the keys" in do(f"env grant cloud --owner ada --ssh-key {ada}").stdout
     do("env ungrant cloud")
+    assert "--keep-guests" in fails(f"env grant cloud --owner ada --ssh-key {ada}")
+    do("env resize cloud 0 --yes")
+    do("env resize cloud 1")
+    assert opens_for() == []
+    do("env resize cloud 0 --yes")
+    assert "a former owner's key" in apply(cy, "of-cy").stderr and opens_for() == []
+
+    do("env resize cloud 0 --yes")
+    do(f"env grant cloud --owner ada --ssh-key {ada} --max-guests 1")
+    owner(ada, "resize 1")
+    assert opens_for() == [ada]
+    do("env ungrant cloud")
+
+
+@test
+@needs()
+def no_owner_gets_root_on_a_host():
+    """by its QEMU, or by a LAN on which a host has an address"""
+    grant = f"--owner ada --ssh-key {ada}"
+    do("image add " + write("other", b"\1" * 510 + b"\x55\xaa" + bytes(1 << 20)))
+    for name, image, kind in ("usual", "debian", "pvh"), ("rare", "other", "hvm"), ("pc", "debian --type=hvm", "hvm"):
+        do(f"env create {name} --guests 1 --cloud {image} --memory 256 --ssh-key {ada}")
+        assert h1.json("guest", "show", f"{name}-1")["found"][0]["type"] == kind
+    assert "pc-1 can't have an owner" in fails(f"env grant pc {grant}")
+    do("env resize pc 0 --yes")
+    assert "a new node can't have an owner" in fails(f"env grant pc {grant}")
+
+    do(f"env grant usual {grant} --include all")
+    assert "as root" in fails(f"guest create desk --env usual --cloud other --memory 256 --ssh-key {ada}")
+    assert "as root" in fails("guest clone rare-1 desk --env usual")
+
+    for h in lab.hosts:
+        run("ip", "-n", h.ns, "link", "add", "brdmz", "up", "type", "bridge")
+    run("ip", "-n", h1.ns, "addr", "add", "192.0.2.1/24", "dev", "brdmz")
+    do("env create dmz --bridge brdmz")
+    assert "on the hosts' LAN" in fails(f"env grant dmz {grant}")
+    run("ip", "-n", h1.ns, "addr", "flush", "dev", "brdmz")
+    do(f"env grant dmz {grant}")
+    for env in "usual", "dmz":
+        do(f"env ungrant {env}")
 
 
 @test
@@ -208,7 +255,7 @@ def an_owners_snapshots():
     owner(ada, "stop 1")
     owner(ada, "rollback 1 before --yes")
 
-    do(f"env grant snap --owner bob --ssh-key {bob} --max-snapshots 1")
+    do(f"env grant snap --owner bob --ssh-key {bob} --max-snapshots 1 --keep-guests")
     assert "no snapshot" in owner(bob, "rollback 1 before --yes", 1)
     do("env ungrant snap")
 

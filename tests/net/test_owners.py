@@ -162,14 +162,22 @@ def the_operators_side():
                  f"disk attach large {there}"):
         assert "grant" in fails(h2, line), line
 
+    (host,) = lab.where("secret-1")
+
     def doctor():
-        return json.loads(lab.where("secret-1")[0].violin("doctor", "--json", check=False).stdout)
+        return json.loads(host.violin("doctor", "--json", check=False).stdout)
 
     assert "PVH" in doctor()["notes"][0]
-    assert "PVH" in grant(f"secret --owner ada --ssh-key {ada}.pub --ssh-key {bob}.pub").stderr
+    assert "`pvh`" in fails(h1, f"env grant secret --owner ada --ssh-key {ada}.pub")
+
+    h1.violin("env", "create", "second")
+    grant(f"second --owner ada --ssh-key {ada}.pub --ssh-key {bob}.pub")
+    host.violin("disk", "create", "pc", "1M")
+    bridge = wait_for("it is known", lambda: host.json("env", "show", "second")["bridge"])
+    lab.guest(host, "second-1", bridge=bridge, memory=64, used=32, type="hvm", disk="pc")  # as by `xl`
     wait_for("a finding", lambda: "qemu" in [f["check"] for f in doctor()["findings"]])
-    assert "--env" in refused("show") and "secret-1" in owner("show --env secret") and "secret-1" in owner("show", bob)
-    h1.violin("env", "ungrant", "secret")
+    assert "--env" in refused("show") and "second-1" in owner("show --env second") and "second-1" in owner("show", bob)
+    h1.violin("env", "ungrant", "second")
     wait_for("no QEMU of an owner", lambda: "qemu" not in [f["check"] for f in doctor()["findings"]])
 
 
@@ -199,7 +207,7 @@ def guests_that_are_no_nodes():
     """`stop` and `start` name those that they leave out"""
     h1.violin("env", "create", "mixed", "--guests", "1", *SMALL)
     h1.violin("guest", "backup", "mixed-1", archive := lab.dir + "/mixed-1.tar")
-    h1.violin("guest", "restore", archive, "--name", "trial")
+    h1.violin("guest", "restore", archive, "--name", "trial", "--env", "mixed")
     grant(f"mixed --owner dan --ssh-key {(dan := make_key(lab, 'dan'))}.pub --include trial")
 
     said = sshd.ssh(dan, "start").stderr
@@ -293,7 +301,7 @@ def withdrawn_and_switched_off():
     h1.violin("env", "ungrant", "physics")
     assert console.wait(60) == 1 and "Permission denied" in refused("show", 255) and running() == [1, 2]
 
-    grant(f"physics --owner bob --ssh-key {bob}.pub")
+    grant(f"physics --owner bob --ssh-key {bob}.pub --keep-guests")
     assert [e["grant"]["max_guests"] for e in h1.json("owners") if e["name"] == "physics"] == [2]
     assert "ada" not in owner("usage", bob)
     sshd.violin("owners", "enable")
@@ -313,7 +321,7 @@ def an_absent_host_has_guests():
     """so their number is no default"""
     h2.stop()
     wait_for("it is absent", lambda: "is absent" in str(call(h1.socket, "guests.all", {})["missing"]))
-    line = f"physics --owner hal --ssh-key {make_key(lab, 'hal')}.pub"
+    line = f"physics --owner hal --ssh-key {make_key(lab, 'hal')}.pub --keep-guests"
     assert "host2 is absent" in fails(h1, "env grant " + line)
     assert "host2 is absent" in grant(line + " --max-guests 2").stderr
 

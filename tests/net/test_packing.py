@@ -6,6 +6,7 @@ import random
 from harness import main, test
 from lab import Lab, run, wait_for
 from real_memory import MIB, PAGE, RealGuest, made_up_dumps
+from sshd import make_key
 
 SPEED = 6  # MiB/s, at which packing is worth its time also on a busy machine
 SIZE = 12 * MIB
@@ -78,6 +79,13 @@ def nor_is_what_a_sibling_has():
 @test
 def another_environment_gets_nothing_of_it():
     assert cost("stranger", cached, "other") > 1
+
+
+@test
+def nor_does_an_owners_guest():
+    h1.violin("env", "grant", "web", "--owner", "ada", "--ssh-key", make_key(lab, "ada") + ".pub")
+    wait_for("host2 knows it", lambda: h2.json("owners"))
+    assert cost("web-1", cached) > 1
 
 
 @test

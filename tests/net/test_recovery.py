@@ -260,7 +260,7 @@ def originals_are_known_by_their_identity():
     """a namesake is none; one in another environment is, on a host that never took part, and yields only by choice"""
     start(h1, "earth")
     create_shop()
-    violin(h1, "guest clone shop-2 web")
+    violin(h1, "guest clone shop-2 web --env shop")
     violin(h1, "guest start web")
     federate(h3, "venus")
     replicate_once(h3, "venus")

@@ -161,12 +161,13 @@ def trial_copies():
 
     order("env replicate web --now")
     order("env replicate web --stop")
-    for name, source, address in (("apart", "web-1.tar --env sandbox", "10.9.0.11/24"), ("beside", "web-1.tar", None),
-                                  ("cloned", "web-1@latest", None)):
+    for name, source, env, address in (("apart", "web-1.tar --env sandbox", "sandbox", "10.9.0.11/24"),
+                                       ("beside", "web-1.tar --env web", "web", None),
+                                       ("cloned", "web-1@latest", "trial-cloned", "10.9.0.11/24")):
         copy = restore(f"{source} --name {name}")
         order(f"guest start {name}")
         seed = read_seed(file_of(h1, f"{name}-xvdb"))
-        assert first_interface(seed) == (h1.sim_guest(name)["mac"], address)
+        assert first_interface(seed) == (h1.sim_guest(name)["mac"], address) and networks(name) == [env]
         hook, data, _ = parts_of(seed["user-data"])
         assert seed["meta-data"]["instance-id"] == copy["uuid"] and "initdb" in data
         assert f"ORIGINALS='{lab.where('web-1')[0].sim_guest('web-1')['uuid']}'" in hook

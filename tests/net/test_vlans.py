@@ -120,6 +120,18 @@ def the_default_vlan():
 
 
 @test
+def a_start_without_them():
+    """is refused, until somebody says yes to that"""
+    run("bridge", "-n", h2.ns, *f"vlan add vid 102 pvid untagged dev {PORT}".split())
+    wait_for("it is seen", lambda: "VLANs" in str(h2.json("guests")))
+    h2.order("guest", "stop", "web")
+    r = h2.order("guest", "start", "web", check=False)
+    assert r.returncode == 1 and "102" in r.stderr and not lab.where("web"), r
+    h2.order("guest", "start", "web", "--yes")
+    assert lab.where("web") == [h2]
+
+
+@test
 def a_bridge_for_the_vlan():
     """with the manual's remedy, a guest keeps its VLAN even on a host without that bridge"""
     office.ip(*"link add link sw name sw.102 up type vlan id 102".split())

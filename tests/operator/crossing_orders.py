@@ -95,7 +95,7 @@ ORDERS = [
     order("guest lock {guest}", "home", lambda it, _: it.shown().get("lock")),
     order("guest snapshot {guest} s", "home", lambda it, _: it.root().get("snapshots") == 1),
     order("guest backup {guest} {archive}", "", lambda it, _: os.path.getsize(it.archive)),
-    order("guest clone {guest} {env}-clone", "home", lambda it, _: "clone" in it.names()),
+    order("guest clone {guest} {env}-clone --env {env}", "home", lambda it, _: "clone" in it.names()),
     order("guest rename {guest} {env}-renamed", "home single", lambda it, _: it.names() == ["1", "renamed"]),
     order("guest remove {guest} --yes", "off single", lambda it, _: it.names() == ["1"]),
     order("guest add-disk {guest} 1M --name {env}-added", "home", lambda it, _: f"{it.env}-added" in it.disks()),

@@ -85,7 +85,7 @@ class Clone(Action):
         self.take_guest(state)
         require(len(state.guests) < GUESTS_MOST and state.settings)
         self.name = self.lane.new_name("clone")
-        return f"guest clone {self.guest} {self.name}"
+        return f"guest clone {self.guest} {self.name} --env {self.env}"
 
     def apply(self, state):
         original = state.guest(self.guest)

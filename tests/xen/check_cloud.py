@@ -31,7 +31,7 @@ lab.form()
 run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
 cloud_image.write(user_data, USER_DATA)
 host.violin("image", "add", image, "--name", "debian", timeout=600)
-host.violin("env", "create", "web", "--guests", "2", "--cloud", "debian:2G", "--ssh-key", key + ".pub",
+host.violin("env", "create", "web", "--guests", "2", "--type", "hvm", "--cloud", "debian:2G", "--ssh-key", key + ".pub",
             "--user-data", user_data, "--network", "10.9.0.0/24", "--gateway", "10.9.0.2", timeout=900)
 host.violin("env", "stop", "web", timeout=120)
 
@@ -176,17 +176,17 @@ def a_clone_stays_as_its_original_was_left():
     cloud_image.write(lab.dir + "/keys", run("cat", key + ".pub", lab.dir + "/leaver.pub").stdout)
     cloud_image.write(lab.dir + "/mail.yaml", MAIL_DATA)
     host.violin("env", "create", "office")
-    host.violin("guest", "create", "mail", "--cloud", "debian:2G", "--memory", "512", "--env", "office",
+    host.violin("guest", "create", "mail", "--cloud", "debian:2G", "--memory", "512", "--env", "office", "--type", "hvm",
                 "--ssh-key", lab.dir + "/keys", "--user-data", lab.dir + "/mail.yaml", timeout=900)
     host.violin("guest", "stop", "mail", timeout=120)
-    host.violin("guest", "clone", "mail", "early", timeout=900)
+    host.violin("guest", "clone", "mail", "early", "--env", "office", timeout=900)
 
     with on_lan("mail") as ssh:
         assert "leaver" in ssh("cat .ssh/authorized_keys")
         as_root(ssh, CHANGES)
         before = files_of(ssh)
-    host.violin("guest", "clone", "mail", "template", timeout=900)
-    host.violin("guest", "clone", "template", "mail-test", timeout=900)
+    host.violin("guest", "clone", "mail", "template", "--env", "office", timeout=900)
+    host.violin("guest", "clone", "template", "mail-test", "--env", "office", timeout=900)
 
     with on_lan("mail-test") as ssh:
         after = files_of(ssh)

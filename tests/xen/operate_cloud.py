@@ -112,7 +112,7 @@ def seeds(host, name):
 def create(words):
     """libxl gives the script of a disk 40 s, which is too short while this machine is very busy."""
     lab.hosts[0].sh(f"for n in 1 2 3; do violin env create {words} 2>/root/said && exit 0; "
-                    "grep -q 'libxl could not' /root/said || break; sleep 20; done; cat /root/said; exit 1", 3600)
+                    "grep -q 'because of timeout' /root/said || break; sleep 20; done; cat /root/said; exit 1", 3600)
 
 
 def shorten_scripts(host):
@@ -166,19 +166,44 @@ def cloud_guest_finds_its_seed():
     return {"instance_id": meta["instance-id"]}
 
 
+def roots_processes(host, name):
+    """The command lines of those that serve the guest. The kernel's threads have none."""
+    lines = host.sh("for p in /proc/[0-9]*; do echo $(stat -c %u $p) $(tr '\\0' ' ' <$p/cmdline); done 2>/dev/null")
+    assert re.search(r"^0 .*xenconsoled", lines, re.M), lines
+    return re.findall(rf"^0 .*(?:-xen-domid {host.domid(name)}\b|{name}).*", lines, re.M)
+
+
 @fact
 @follows(cloud_hosts)
-def cloud_seed_migrates():
-    """As PVH it boots its own kernel by GRUB, and has the same seed on the other host"""
+def owners_cloud_guest_migrates():
+    """An owner's guest boots its own kernel by GRUB, has the same seed on the other host, and no process as root"""
+    for h in lab.hosts:
+        shorten_scripts(h)
     source, seed = boots("app", "grub", "--type pvh --max-memory 128")
     target = next(h for h in lab.hosts if h is not source)
-    target.violin("image fetch " + next(i["hash"] for i in source.json("image list") if i.get("used_by") == "app-1"))
-    shorten_scripts(target)
+    assert "covers: app-1" in lab.hosts[0].violin("env grant app --owner ada --ssh-key /root/key.pub")
+    assert not roots_processes(source, "app-1")
     source.violin(f"migrate app-1 {target.name}")
     wait_for("it runs there", lambda: running(lab.hosts, "app-1") == [target.name], 900)
 
     target.type("app-1", "seed")
     assert wait_for("it reads its seed there", lambda: seeds(target, "app-1")) == [seed]
+    assert not roots_processes(target, "app-1")
+
+
+@fact
+@follows(cloud_hosts)
+def emulated_pc_stays_the_operators():
+    """A guest whose QEMU runs as root gets no owner, and its screen is only reached through `guest screen`"""
+    for h in lab.hosts:
+        shorten_scripts(h)
+    create("pc --guests 1 --cdrom disc.iso --disk 4M --memory 64")
+    host = host_of("pc-1")
+    assert roots_processes(host, "pc-1")
+    assert "as root" in lab.hosts[0].violin("env grant pc --owner ada --ssh-key /root/key.pub 2>&1", check=False)
+    assert ":59" not in host.sh("ss -ltn")
+    assert "RFB 003" in host.sh("timeout 90 violin guest screen pc-1 --port 6000 >/dev/null 2>&1 & "
+                                "socat -T 30 -u TCP:127.0.0.1:6000,retry=60 -")
 
 
 @fact

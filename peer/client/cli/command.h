@@ -45,7 +45,7 @@ struct args {
     } listed[CLI_ARGS_MAX];
     unsigned n_listed;
     const char *owner, *max_disk, *max_snapshots, *rebuild, *month;
-    bool no_env;
+    bool no_env, is_private, keep_guests;
     const char *every, *keep, *quota;
     bool now, verify, stop, removes, replicas, recover;
     const char *storage;

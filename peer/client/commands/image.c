@@ -182,6 +182,11 @@ static int do_add(struct cli_client *c, struct args *a)
 {
     const char *file = a->arg[0], *base = strrchr(file, '/');
     struct stat st;
+    if (a->is_private && a->name)
+        return cli_usage("use either `--name` or `--private`");
+    if (a->name && !a->name[0])
+        return cli_usage("`--name` needs a name");
+
     int fd = open(file, O_RDONLY | O_CLOEXEC), err;
     if (fd < 0 || fstat(fd, &st))
         return cli_fail("%s: %s", file, strerror(errno));
@@ -189,7 +194,7 @@ static int do_add(struct cli_client *c, struct args *a)
         close(fd);
         return cli_fail("%s: this is not an image: name a file that is not empty", file);
     }
-    base = a->name ? a->name : base ? base + 1 : file;
+    base = a->is_private ? "" : a->name ? a->name : base ? base + 1 : file;
     err = check_whole(file);
     if (!err)
         err = take_in(c, a, base, fd, (uint64_t)st.st_size);
@@ -257,6 +262,9 @@ static int do_list(struct cli_client *c, struct args *a)
 
 static const struct cli_option add_options[] = {
     CLI_VALUE("name", 'N', "NAME", name, "Call the image NAME; the default is the file's name."),
+    CLI_FLAG("private", 0, is_private,
+             "Give it no name, because it is one guest's own. Only hosts that take that guest get "
+             "it, and it ends with the guest."),
     {0}};
 
 static const struct cli_option all_options[] = {
@@ -281,7 +289,9 @@ const struct cli_command cli_image_commands[] = {
              "A host that lacks an image of an arriving guest fetches it first. `violin migrate` "
              "waits ten minutes for that.\n"
              "An image that was fetched, is not in use and has been unused for longest is removed "
-             "when space is needed. One that was added stays until `violin image remove`.\n"
+             "when space is needed. One that was added stays until `violin image remove`. "
+             "One without a name is private: only hosts that take its guest get it, and it ends "
+             "with that guest.\n"
              "Files in `image-dirs` that the peer's user can read are given to other hosts, too. "
              "In a directory into which others than root may write, links are not images. Hosts of "
              "other domains get only the images of guests in whose environment they take part."},

@@ -49,8 +49,7 @@ const struct advice *doctor_advice(const char *check);
     "run `echo 'GRUB_CMDLINE_XEN=\"$GRUB_CMDLINE_XEN dom0_mem=4G,max:4G\"' "                       \
     ">/etc/default/grub.d/dom0.cfg && update-grub`, and reboot; write 1G on a host below 16 GiB"
 
-#define DOCTOR_QEMU                                                                                \
-    "QEMU runs as root for an HVM guest with an emulated disk, as for a default cloud guest"
+#define DOCTOR_QEMU "QEMU runs as root for an HVM guest with an emulated disk"
 #define DOCTOR_QEMU_REMEDY                                                                         \
     "Restricting it breaks migration, so give other people PVH guests (`--type pvh`)"
 

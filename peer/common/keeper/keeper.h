@@ -118,6 +118,7 @@ struct kept_guest {
         unsigned failures; /* to describe it, in a row */
         vi_time describe_again;
         vi_time missing;       /* since when it is not in the hypervisor's list; 0: it is */
+        vi_time vlans_seen;    /* when its port last had those of its record */
         uint32_t shut_down;    /* its latest domain that has ended by itself */
         bool ends_at_crash;    /* its domain is destroyed then, whatever was set since */
         bool stopped;          /* a command has asked it to power off, and it was still listed */

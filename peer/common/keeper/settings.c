@@ -19,6 +19,7 @@
 #define LOCKED     "~locked="
 #define FIRST_NAME "~first_name="
 #define HOSTS_OWN  "~hosts_own="
+#define VLANS      "~vlans="
 
 /* Reads a number and the character after it. NULL: they aren't there. */
 static const char *number(const char *text, uint32_t most, char after, uint32_t *out)
@@ -113,11 +114,41 @@ bool guest_first_name(const char *options, char out[HV_NAME_MAX])
     return name != NULL;
 }
 
+void guest_note_vlans(char options[HV_OPTIONS_MAX], const char *vlans)
+{
+    char line[sizeof VLANS + HV_VLANS + 1];
+
+    hv_options_drop(options, VLANS);
+    snprintf(line, sizeof line, VLANS "%s\n", vlans);
+    if (vlans[0])
+        (void)hv_options_add(options, line);
+}
+
+const char *guest_vlans(const char *options, char out[HV_VLANS])
+{
+    const char *line = hv_option(options, VLANS), *vlans = line ? line : "";
+
+    snprintf(out, HV_VLANS, "%.*s", (int)strcspn(vlans, "\n"), vlans);
+    return out;
+}
+
+void guest_vlans_copy(struct hv_description *edited, const struct hv_description *was)
+{
+    bool has_its_networks = edited->n_vifs >= was->n_vifs;
+    char vlans[HV_VLANS];
+
+    for (unsigned i = 0; i < was->n_vifs; i++)
+        has_its_networks &= vi_id_equal(&edited->vifs[i].environment, &was->vifs[i].environment);
+    guest_note_vlans(edited->options, has_its_networks ? guest_vlans(was->options, vlans) : "");
+}
+
 void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
 {
     struct guest_settings s;
-    char name[HV_NAME_MAX];
+    char name[HV_NAME_MAX], vlans[HV_VLANS];
 
+    if (guest_vlans(from, vlans)[0])
+        guest_note_vlans(to, vlans);
     if (guest_first_name(from, name))
         guest_note_first_name(to, name);
     if (guest_is_hosts_own(from))

@@ -53,6 +53,14 @@ bool guest_is_hosts_own(const char *options);
 void guest_note_first_name(char options[HV_OPTIONS_MAX], const char *name);
 bool guest_first_name(const char *options, char out[HV_NAME_MAX]);
 
+/* The VLANs that its port had when it last ran, as in struct hv_guest. It starts only if its new
+ * port gets the same. guest_settings_copy() takes them along. Both have "" for none. */
+void guest_note_vlans(char options[HV_OPTIONS_MAX], const char *vlans);
+const char *guest_vlans(const char *options, char out[HV_VLANS]);
+/* Gives an edited guest those of `was`, unless it has other networks. */
+void guest_vlans_copy(struct hv_description *edited, const struct hv_description *was);
+#define GUEST_LACKS_VLANS "its port lacks its VLANs"
+
 /* Makes it the description that the guest starts from, by its own line. */
 void guest_settings_apply(struct hv_description *d);
 

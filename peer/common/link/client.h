@@ -104,6 +104,10 @@ int agent_env_detach(struct agent_client *c, const struct vi_id *env, const char
  * don't allow it. */
 int agent_env_bridge(struct agent_client *c, const struct vi_id *env, const struct agent_bridge *b,
                      hv_done *done, void *arg);
+/* Drops those guests' frames that claim or use one of the addresses, in the place of the former
+ * order. It covers only the ports that exist now. VI_EIO: the kernel refuses the filter. */
+int agent_env_reserve(struct agent_client *c, const struct vi_id *env,
+                      const struct agent_reserved *r, hv_done *done, void *arg);
 /* The guest with this unicast MAC is on this host now. The bridge forgets that it saw the MAC
  * behind the TAP, so that frames for the guest reach its vif before it has sent any. On the other
  * hosts the data path does the same by writing a frame from this MAC to its TAP. VI_ENOTFOUND: the

@@ -291,6 +291,13 @@ int agent_env_bridge(struct agent_client *c, const struct vi_id *env, const stru
     return agent_call(c, &q, DONE_CALL(done, arg), -1);
 }
 
+int agent_env_reserve(struct agent_client *c, const struct vi_id *env,
+                      const struct agent_reserved *r, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_ENV_RESERVE, .uuid = *env, .reserved = *r};
+    return agent_call(c, &q, DONE_CALL(done, arg), -1);
+}
+
 int agent_announce(struct agent_client *c, const struct vi_id *env, const uint8_t mac[6],
                    hv_done *done, void *arg)
 {

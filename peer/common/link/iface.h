@@ -33,4 +33,14 @@ struct agent_bridge {
     bool joined;   /* the pair connects it to the environment's own bridge; only if `direct` */
 };
 
+/* Guests of an environment, and the addresses of others that they may not use. */
+#define AGENT_RESERVED 256
+struct agent_reserved {
+    unsigned n_guests, n;
+    uint32_t domid[AGENT_RESERVED];
+    struct {
+        uint8_t mac[6], ip[16]; /* IPv4 is mapped into IPv6 */
+    } address[AGENT_RESERVED];
+};
+
 #endif

@@ -167,6 +167,12 @@ static const struct method methods[AGENT_COUNT] = {
         F_NAME(agent_request, bridge.name, bridge_name_ok),
         F_BOOL(agent_request, bridge.direct),
         F_BOOL(agent_request, bridge.joined))},
+    [AGENT_ENV_RESERVE] = {"env.reserve", 0, PARAMS(ENV,
+        F_LIST(agent_request, reserved.domid, reserved.n_guests,
+            F_ANY(agent_request, reserved.domid[0])),
+        F_LIST(agent_request, reserved.address, reserved.n, F_TUPLE(
+            F_BYTES(agent_request, reserved.address[0].mac),
+            F_BYTES(agent_request, reserved.address[0].ip))))},
     [AGENT_ANNOUNCE] = {"announce", 0, PARAMS(ENV, F_BYTES(agent_request, mac))},
 
     [AGENT_POWER_OFF] = {"power.off", 0, NO_PARAMS},

@@ -142,7 +142,7 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_guest, not_live, HV_NOT_LIVE_FAILED),
     F_ANY(hv_guest, scan_ms),
     F_BOOL(hv_guest, awaits_scan),
-    F_OPTIONAL(F_BOOL(hv_guest, parked))));
+    F_OPTIONAL(F_BOOL(hv_guest, parked), F_TEXT(hv_guest, vlans))));
 
 const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_event, kind, HV_EV_UPDATE_IGNORED),

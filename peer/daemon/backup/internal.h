@@ -109,7 +109,10 @@ bool restore_judge(struct backup_job *j, const struct roster *r);
 void restore_keep(struct backup_job *j);
 
 /* restore_networks.c, restore_disks.c: complete the manifest of the guest to be, in this order. */
-bool restore_plan_networks(struct backup_job *j, bool has_peers); /* false: ask again */
+/* Gives a new guest without `--env` an environment of its own. False: ask again. */
+bool restore_plan_trial(struct backup_job *j, const struct roster *r);
+bool restore_judge_name(struct backup_job *j, const struct roster *r); /* false: ask again */
+bool restore_plan_networks(struct backup_job *j, bool has_peers);      /* false: ask again */
 void restore_plan_disks(struct backup_job *j);
 
 /* restore_clone.c: the first comes between those two. */

@@ -216,7 +216,8 @@ static void on_judged(struct backup_job *j)
 static void on_roster(struct roster *r)
 {
     struct backup_job *j = r->call;
-    bool placed = j->phase != RESTORE_OFFERED || restore_plan_networks(j, r->n_hosts > 1);
+    bool placed = j->phase != RESTORE_OFFERED ||
+                  (restore_plan_trial(j, r) && restore_plan_networks(j, r->n_hosts > 1));
 
     if (!placed || (j->phase != RESTORE_OVER && !restore_judge(j, r))) {
         j->asks_again = daemon_now() + RESTORE_ASK_AGAIN;

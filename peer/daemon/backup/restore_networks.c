@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/common/keeper/settings.h"
 
 #define USUAL_SHARES 100
 #define NEWS_MOST                                                                                  \
     (4 * VI_SEC) /* until an environment that another host has just created is known */
+#define OPENS_WITHIN (20 * VI_SEC)
 #define ADDRESS_WORD " violin.address="
 
 static const struct env *living(const struct env *e)
@@ -117,7 +119,15 @@ static void connect_cards(struct backup_job *j)
         j->shares_network |= j->is_new && e == own;
         if (envs_check_named(j->d, e, wanted[i], why, sizeof why)) {
             restore_obstacle(j, VI_ENOTFOUND, "%s", why);
+        } else if (envs_is_foreign(j->d, e) && !wanted[i][0] && !j->recovers &&
+                   !m->disks.replaces) {
+            restore_obstacle(j, VI_EAUTH,
+                             "its network belongs to the domain %s: join that with `--env %s@%s`, "
+                             "or use `--name` for a trial copy",
+                             e->def.home, e->def.name, e->def.home);
         } else if (e) {
+            if (e != own)
+                guest_note_vlans(g->options, "");
             g->vifs[i].environment = e->def.id;
             strcpy(m->network[i].name, e->def.name);
         } else if (!outside) {
@@ -145,4 +155,54 @@ bool restore_plan_networks(struct backup_job *j, bool has_peers)
     j->why[0] = '\0';
     j->shares_network = false;
     return false;
+}
+
+static bool has_guests(const struct roster *r, const struct env *e)
+{
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
+        if (vi_id_equal(&row->is.env, &e->def.id))
+            return true;
+    return false;
+}
+
+/* An empty environment that an earlier copy has left is used again. NULL: there is none yet. */
+static const struct env *trial_env(const struct backup_job *j, const struct roster *r,
+                                   char name[ENV_NAME_MAX])
+{
+    for (unsigned n = 1;; n++) {
+        snprintf(name, ENV_NAME_MAX, "trial-%.21s", j->m.guest.name);
+        if (n > 1)
+            vi_text_add(name, ENV_NAME_MAX, "-%u", n);
+        for (char *plus; (plus = strchr(name, '+'));)
+            *plus = '-';
+
+        const struct env *e = living(envs_by_name(j->d, name));
+        if (!e || envs_is_foreign(j->d, e))
+            return NULL;
+        if (!has_guests(r, e) && !e->def.bridge[0] && !envs_owner(e)[0])
+            return e;
+    }
+}
+
+bool restore_plan_trial(struct backup_job *j, const struct roster *r)
+{
+    char name[ENV_NAME_MAX], why[BACKUP_WHY];
+    if (!j->is_new || j->env[0] || !j->m.guest.n_vifs)
+        return true;
+
+    (void)restore_judge_name(j, r); /* so that a slip leaves no environment behind */
+    if (j->err)
+        return true;
+
+    const struct env *e = trial_env(j, r, name);
+    if (!e && envs_create(j->d, name, USUAL_SHARES, false, why, sizeof why)) {
+        restore_obstacle(j, VI_ESTATE,
+                         "it can't get a network of its own, so name one with `--env`: %s", why);
+        return true;
+    }
+    if ((!e || !e->open) && daemon_now() - j->used_at < OPENS_WITHIN)
+        return false;
+
+    snprintf(j->env, sizeof j->env, "%s", name);
+    return true;
 }

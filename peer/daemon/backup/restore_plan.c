@@ -14,6 +14,7 @@
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/common/keeper/settings.h"
+#include "peer/daemon/envs/tenants.h"
 
 #define NAME_WORD    "violin.name="
 #define RIVAL_MOST   (10 * VI_SEC) /* for another host to withdraw its claim */
@@ -206,7 +207,7 @@ static bool has_become_a_guest(const struct backup_job *j, const struct roster_e
 
 /* A restore claims its guest before it asks for the last time, and goes on only if it sees no other
  * claim. Of two that see each other, that of the smaller host waits for the other to fail. */
-static bool judge_guests(struct backup_job *j, const struct roster *r)
+bool restore_judge_name(struct backup_job *j, const struct roster *r)
 {
     const struct backup_job *other;
     bool may_wait = j->claimed_at && daemon_now() - j->claimed_at < RIVAL_MOST, decided = true;
@@ -338,6 +339,10 @@ static void judge_grant(struct backup_job *j)
     if (envs_check_limits(envs_if_granted(e, g->name), g->kept ? g->vifs[0].mac[5] : 0, &size, why,
                           sizeof why))
         restore_obstacle(j, VI_EAUTH, "%s", why);
+
+    unsigned had = original_here(j) ? envs_exposure(j->d, &j->original) : 0;
+    if (!j->recovers && envs_check_exposure(j->d, g, ~had, why, sizeof why))
+        restore_obstacle(j, VI_EAUTH, "%s", why);
 }
 
 static void judge_new_name(struct backup_job *j)
@@ -435,7 +440,7 @@ bool restore_judge(struct backup_job *j, const struct roster *r)
     if (j->m.disks.replaces && !judge_jobs(j))
         return j->err != 0;
 
-    bool decided = judge_guests(j, r);
+    bool decided = restore_judge_name(j, r);
 
     if (j->phase == RESTORE_OFFERED)
         judge_grant(j);

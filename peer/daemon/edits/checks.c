@@ -8,7 +8,7 @@
 #include "peer/base/array.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/locks.h"
-#include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/envs/tenants.h"
 #include "xen/start_rules.h"
 #include "xen/storage_id.h"
 
@@ -54,6 +54,7 @@ static bool suits_environment(struct draft *t)
     if (reserver && (t->is_new || (joins && reserver == e)))
         return draft_refuse(t, VI_EEXIST, t->next.name_line, EDITS_NAME_OF_NODE, g->name,
                             reserver->def.name);
+    guest_vlans_copy(g, &t->was);
     if (joins)
         guest_set_hosts_own(g->options, strcmp(e->def.home, t->d->me.cert.domain) != 0);
     if (guest_is_hosts_own(g->options) || !envs_if_granted(e, g->name))
@@ -64,7 +65,10 @@ static bool suits_environment(struct draft *t)
     if (joins)
         objections_warn(&t->found, "the grant of %s covers %s, so %s can use it", e->def.name,
                         g->name, envs_owner(e));
-    return !envs_check_limits(e, 0, &size, why, sizeof why) ||
+
+    unsigned had = joins || t->is_new ? 0 : envs_exposure(t->d, &t->was);
+    return (!envs_check_limits(e, 0, &size, why, sizeof why) &&
+            !envs_check_exposure(t->d, g, ~had, why, sizeof why)) ||
            draft_refuse(t, VI_EAUTH, 0, "%s", why);
 }
 

@@ -44,6 +44,14 @@ struct env_ordered {
     uint64_t kb;
 };
 
+/* What this host has seen leave an environment's grant. */
+#define FORMER_KEYS 16
+struct former_owners {
+    char last[GRANT_OWNER];
+    unsigned n_keys;
+    uint8_t key[FORMER_KEYS][GRANT_KEY_SIZE]; /* the latest first */
+};
+
 /* An environment as this host knows it. */
 struct env {
     bool used;          /* this place in the table is taken */
@@ -69,6 +77,7 @@ struct env {
     struct env_ordered ordered;
     vi_time exposed_since; /* it is protected, but a guest here isn't; 0: that isn't so */
     struct env_grant grant;
+    struct former_owners former;
     struct env_protection protection; /* what an operator has ordered; it may not hold yet */
     struct env_migration migration;
     uint32_t priority; /* this and the rules are kept by peer/daemon/places/rules.c */
@@ -206,6 +215,7 @@ const struct env *envs_if_granted(const struct env *e, const char *guest);
 /* May a guest that isn't the owner's get this name in e, which may be NULL? 0, or VI_EAUTH with why
  * if the grant would take it for the guest that it knows by that name. */
 int envs_check_newcomer(const struct env *e, const char *guest, char *why, size_t cap);
+bool envs_is_former_key(const struct env *e, const uint8_t key[GRANT_KEY_SIZE]);
 /* Has it an owner, or has it had one? */
 bool envs_ever_granted(struct daemon *d, const struct env *e);
 /* Does its grant, if it has one, let a guest of this number and size run? 0, or VI_EAUTH with why.

@@ -119,6 +119,62 @@ bool envs_grant_needs_mending(struct daemon *d, const struct env *e)
            !names_guests(&s);
 }
 
+/* ---- former owners ---- */
+
+/* clang-format off */
+static const struct codec former_codec = CODEC(former_owners, ENV_RECORD_MAX, F_TUPLE(
+    F_LABEL("violin former owners"),
+    F_TEXT(former_owners, last),
+    F_LIST(former_owners, key, n_keys, F_BYTES(former_owners, key[0]))));
+/* clang-format on */
+
+static struct vi_id row_of_former_owners(const struct env *e)
+{
+    struct vi_id key;
+
+    vi_id_hash(&key, "violin former owners", e->def.id.b, VI_ID_SIZE, NULL, 0);
+    return key;
+}
+
+bool envs_is_former_key(const struct env *e, const uint8_t key[GRANT_KEY_SIZE])
+{
+    for (unsigned i = 0; i < e->former.n_keys; i++)
+        if (!memcmp(e->former.key[i], key, GRANT_KEY_SIZE))
+            return true;
+    return false;
+}
+
+static void note_former_owner(struct daemon *d, struct env *e, const struct env_grant *next)
+{
+    const struct vi_id row = row_of_former_owners(e);
+    struct former_owners *f = &e->former;
+    uint8_t b[ENV_RECORD_MAX];
+
+    if (e->grant.owner[0] && strcmp(e->grant.owner, next->owner) != 0)
+        memcpy(f->last, e->grant.owner, sizeof f->last);
+    for (unsigned i = 0; i < e->grant.n_keys; i++) {
+        if (grant_has_key(next, e->grant.key[i]) || envs_is_former_key(e, e->grant.key[i]))
+            continue;
+        memmove(f->key[1], f->key[0], sizeof f->key - GRANT_KEY_SIZE);
+        memcpy(f->key[0], e->grant.key[i], GRANT_KEY_SIZE);
+        f->n_keys += f->n_keys < FORMER_KEYS;
+    }
+
+    if (f->n_keys)
+        daemon_store_put(d, STORE_RECORD, &row, b,
+                         codec_encode_fitting(&former_codec, f, b, sizeof b));
+}
+
+static void load_former_owners(struct daemon *d, struct env *e)
+{
+    const struct vi_id row = row_of_former_owners(e);
+    uint8_t b[ENV_RECORD_MAX];
+    size_t len;
+
+    if (!store_get(d->store, STORE_RECORD, &row, b, sizeof b, &len))
+        (void)codec_decode(&former_codec, &e->former, b, len);
+}
+
 /* ---- keeping ---- */
 
 void envs_grant_came(struct daemon *d, const struct gossip_record *r)
@@ -143,6 +199,7 @@ void envs_grant_came(struct daemon *d, const struct gossip_record *r)
         g.is.guests = e->grant.guests;
     else
         forget_former(d, e);
+    note_former_owner(d, e, &g.is);
     e->grant = g.is;
 }
 
@@ -150,6 +207,8 @@ void envs_grant_load(struct daemon *d, struct env *e)
 {
     struct env_grant_record g, former;
     struct stored_annex s;
+
+    load_former_owners(d, e);
     if (!envs_annex_load(d, ENV_RECORD_GRANT, e, &s) ||
         decode_signed(env_grant_record, &g, s.bytes, s.len))
         return;
@@ -164,6 +223,10 @@ void envs_grant_load(struct daemon *d, struct env *e)
 void envs_grant_forget(struct daemon *d, const struct env *e)
 {
     forget_former(d, e);
+    const struct vi_id row = row_of_former_owners(e);
+
+    if (e->former.n_keys)
+        daemon_store_delete(d, STORE_RECORD, &row);
     envs_annex_forget(d, ENV_RECORD_GRANT, e);
 }
 

@@ -19,6 +19,9 @@
 
 #define DESCRIBED_A_LIST 16 /* the agent refuses large bursts */
 
+/* A port goes before its domain, and an agent may be restarted. */
+#define VLANS_STAY (10 * VI_SEC)
+
 static bool is_direct(const struct daemon *d, const struct hv_disk *k)
 {
     const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
@@ -326,6 +329,34 @@ static bool follow_list(struct daemon *d, struct kept_guest *g, const struct hv_
     return done;
 }
 
+void guests_describe_vlans(const struct daemon *d, const struct vi_id *guest,
+                           struct hv_description *out)
+{
+    const struct hv_guest *domain = host_guest(d, guest);
+
+    if (domain)
+        guest_note_vlans(out->options, domain->vlans);
+}
+
+static void follow_vlans(struct daemon *d, struct kept_guest *g, const struct hv_guest *domain,
+                         vi_time now)
+{
+    struct hv_description desc;
+    char had[HV_VLANS];
+
+    if (domain->vlans[0] || !g->watch.vlans_seen)
+        g->watch.vlans_seen = now;
+    if (!memmem(g->is.description, g->is.len, "~vlans=", 7) && !domain->vlans[0])
+        return; /* as for most guests, which spares decoding them */
+    if (!guest_described(&g->is, &desc) || !strcmp(guest_vlans(desc.options, had), domain->vlans))
+        return;
+    if (!domain->vlans[0] && now - g->watch.vlans_seen < VLANS_STAY)
+        return;
+
+    guest_note_vlans(desc.options, domain->vlans);
+    (void)change(d, g, (struct guest_change){GUEST_DESCRIBE, .description = &desc});
+}
+
 /* ---- each new list ---- */
 
 /* The first interface can't change its environment: see take(). */
@@ -464,8 +495,10 @@ void guests_follow(struct daemon *d, vi_time now)
         if (!may_follow(d, &g))
             continue;
 
-        if (g.kept)
+        if (g.kept) {
             guests_compare_boot(d, g.kept, g.listed);
+            follow_vlans(d, g.kept, g.listed, now);
+        }
         if (!g.kept)
             guests_remember(d, g.listed);
         else if (follow_kept(d, g.kept, g.listed) && envs_of_guest(d, g.listed) &&

@@ -76,6 +76,9 @@ int guests_describe_domain(struct daemon *d, const struct hv_guest *domain, hv_d
 
 /* Completes a guest's description for its next host: by what was set, and what it was made from. */
 void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
+/* Adds the VLANs that its port has now. (follow.c) */
+void guests_describe_vlans(const struct daemon *d, const struct vi_id *guest,
+                           struct hv_description *out);
 /* It has come by a migration. */
 void guests_arrived(struct daemon *d, const struct handover_guest *offered);
 /* Its host has died: the keeper keeps and starts it. False: there is no room for its record. */

@@ -47,6 +47,10 @@ static bool write_file(struct daemon *d, struct rpc_call *call, const struct mea
         !is_settled_here(d, call, m))
         return false;
 
+    struct hv_description desc;
+    if (guest_described(&m->record->is, &desc))
+        images_keep_for(d, &desc);
+
     standalone_write(&h, &m->record->is, out);
     if (m->listed && m->kept && m->kept->watch.refusal[0])
         objections_warn(&out->found, "the file lacks what `xl` has changed: %s",

@@ -455,6 +455,17 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
         on_asked_to_reboot(r, err, "");
 }
 
+/* Only after a refusal, since a yes may be meant for a silent host. */
+static void give_up_vlans(struct daemon *d, struct kept_guest *g)
+{
+    struct hv_description desc;
+    if (!strstr(g->why, GUEST_LACKS_VLANS) || !guest_described(&g->is, &desc))
+        return;
+
+    guest_note_vlans(desc.options, "");
+    (void)keeper_change(d->keeper, g, &(struct guest_change){GUEST_DESCRIBE, .description = &desc});
+}
+
 static void start(struct daemon *d, struct rpc_call *call, const struct meant *m, bool vouches)
 {
     const struct env *e = m->kept ? visitor_granted_env(d, &m->kept->is.uuid, m->name) : NULL;
@@ -463,6 +474,8 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
     if (rpc_failed(call, err, why))
         return;
 
+    if (vouches && m->kept)
+        give_up_vlans(d, m->kept);
     if (is_made(m)) {
         want_of_made(d, call, m, WANT_RUN);
         if (vouches)

@@ -10,6 +10,7 @@
 #include "peer/base/phrases.h"
 #include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/settings.h"
+#include "peer/daemon/envs/tenants.h"
 
 #define ADMIT_AGAIN (50 * VI_MSEC)
 
@@ -114,6 +115,8 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
     if (!net_is_member(d, peer) || !guest_is_hosts_own(guest->options))
         envs_note_home(d, &w->description);
     err = judge_edit(w, why);
+    if (!err)
+        err = envs_check_exposure(d, &w->description, EXPOSES_LAN, why, sizeof why);
     if (!err)
         err = d->streams->hooks->admit(d, guest, peer, offered, &w->description, why);
     if (err == HANDOVER_LOOKS)

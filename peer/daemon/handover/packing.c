@@ -1,7 +1,10 @@
 /* See packing.h. An answer tells the source whether this host has a block. So the destination
  * decides by its own knowledge what a guest's streams may find, and a guest with cards in several
- * environments shares with none. */
+ * environments shares with none. An owner's guests share only with each other. */
 #include "peer/daemon/handover/packing.h"
+
+#include <stdio.h>
+#include <string.h>
 
 #include "peer/daemon/handover/internal.h"
 
@@ -30,14 +33,19 @@ struct pack_options packing_for(struct daemon *d, const struct handover_guest *g
 
 /* ---- the destination ---- */
 
+static const char *owner_of(const struct env *e, const char *guest)
+{
+    return envs_owner(envs_if_granted(e, guest));
+}
+
 /* Returns NULL if there are too many. */
-static struct env_library *library_of(struct daemon *d, const struct vi_id *env)
+static struct env_library *library_of(struct daemon *d, const struct vi_id *env, const char *owner)
 {
     struct env_library *all = d->streams->libraries, *e = NULL;
     struct pack_naming naming = {.hash = library_fastest_hash()};
 
     for (unsigned i = 0; i < PACKING_LIBRARIES; i++) {
-        if (all[i].library && vi_id_equal(&all[i].env, env))
+        if (all[i].library && vi_id_equal(&all[i].env, env) && !strcmp(all[i].owner, owner))
             return &all[i];
         if (!all[i].library)
             e = &all[i];
@@ -47,6 +55,7 @@ static struct env_library *library_of(struct daemon *d, const struct vi_id *env)
     if (!e || !(e->library = library_new(&naming)))
         return NULL;
     e->env = *env;
+    snprintf(e->owner, sizeof e->owner, "%s", owner);
     e->lender = NULL;
     return e;
 }
@@ -72,7 +81,8 @@ static void shelve_siblings(struct daemon *d, struct env_library *e, const struc
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];
 
-        if (envs_of_guest(d, g) != env || envs_joined_by(d, g))
+        if (envs_of_guest(d, g) != env || envs_joined_by(d, g) ||
+            strcmp(owner_of(env, g->name), e->owner) != 0)
             continue;
         shelve_images(d, e, g->disks, g->n_disks);
         for (unsigned k = 0; k < g->n_disks; k++) {
@@ -102,7 +112,7 @@ void packing_let_in(struct daemon *d, const struct handover_guest *g,
 
     if (may_share(env) && !hv_description_decode(&desc, g->description, g->description_len) &&
         is_only_in(&desc, &g->env))
-        e = library_of(d, &g->env);
+        e = library_of(d, &g->env, owner_of(env, desc.name));
 
     if (e) { /* what is most likely to help is read first */
         shelve_images(d, e, desc.disks, desc.n_disks);

@@ -10,7 +10,8 @@
 struct env_library {
     struct library *library; /* NULL: this place is free */
     struct vi_id env;
-    struct lender *lender; /* NULL: it has no disks */
+    char owner[GRANT_OWNER]; /* of the guests that share it; "": the operator */
+    struct lender *lender;   /* NULL: it has no disks */
     vi_time used_at;
 };
 

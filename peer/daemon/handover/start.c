@@ -248,6 +248,7 @@ static int offer_disks(const struct beginning *b, struct handover_guest *g, char
 static void hand_to_core(struct beginning *b, const struct handover_guest *guest)
 {
     struct handover_event ev = {.kind = HANDOVER_EV_START, .peer = b->peer, .guest = guest};
+    struct hv_description offered;
     int err;
 
     if (apart_bars_migration(b->d, &guest->env, &b->peer)) {
@@ -255,6 +256,9 @@ static void hand_to_core(struct beginning *b, const struct handover_guest *guest
                   "the two hosts are kept apart after a recovery: see `violin status`");
         return;
     }
+    if (!hv_description_decode(&offered, guest->description, guest->description_len))
+        images_permit_guest(b->d, &b->peer, &offered);
+
     vi_rng_id(&b->d->rng, &ev.id);
     ev.epoch = host_guest_epoch(b->d, &b->guest);
     err = b->wish.salvage ? salvage_order(b->d, &ev.id) : 0;

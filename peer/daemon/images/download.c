@@ -20,6 +20,7 @@ static void on_found(void *arg, const struct vi_id *peer, const struct image_fou
         ev.rank = path.kind == MESH_PATH_RELAYED ? 1 : 0;
         ev.rtt = path.rtt;
     }
+    f->is_public |= found->name[0] != '\0';
     if (net_is_foreign(f->d, peer))
         ev.rank = IMAGE_FOREIGN;
     else if (!f->name[0])

@@ -183,6 +183,7 @@ static void finished(struct job *j)
     if (!j->err) {
         snprintf(j->file.name, sizeof j->file.name, "%s",
                  name_is_free(j->f->d, j->f->name) ? j->f->name : "");
+        j->file.is_public = j->f->is_public && !j->file.name[0];
         image_keep(j->f->d, &j->file);
     }
     image_get_step(j->f, &ev);

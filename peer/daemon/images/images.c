@@ -44,7 +44,7 @@ static const struct codec file_codec = CODEC(image_file, RECORD_MAX, F_TUPLE(
     F_BOOL(image_file, added),
     F_TEXT(image_file, name),
     F_ANY(image_file, used),
-    F_OPTIONAL(F_TEXT(image_file, also))));
+    F_OPTIONAL(F_TEXT(image_file, also), F_OPTIONAL(F_BOOL(image_file, is_public)))));
 /* clang-format on */
 
 static void store(struct daemon *d, const struct image_file *f)
@@ -447,8 +447,9 @@ int images_needed(struct daemon *d, const struct hv_description *desc, const str
         if (image_here(d, of[i]))
             continue;
 
+        /* A private image is only given with its guest, so an earlier failure says nothing. */
         bool has_just_failed = f && f->over && f->err && daemon_now() - f->ended < 10 * VI_SEC;
-        if (has_just_failed)
+        if (has_just_failed && (!from || vi_id_equal(&f->from, from)))
             return vi_fail(VI_ENOTFOUND, why, cap,
                            "its image %.12s isn't here and can't be fetched: %s",
                            image_hash_format(of[i], hex), f->why);
@@ -575,6 +576,10 @@ static void merge(struct daemon *d, struct scanning *s)
                                 *before = find_in(s->known, s->n_known, f);
         if ((!known && before) || access(f->path, F_OK))
             continue; /* it was removed since the worker saw it */
+        if (known) {  /* the worker has a copy from before */
+            f->needed_at = known->needed_at;
+            f->added = known->added;
+        }
         if (!known || (memcmp(known, f, sizeof *f) && !im->fresh[known - im->files]))
             image_keep(d, f);
     }
@@ -676,6 +681,7 @@ void images_turn(struct daemon *d, vi_time now)
         scan(d);
     }
     image_get_tick(d, now);
+    image_sweep(d, now);
 }
 
 void images_look_again(struct daemon *d)

@@ -22,6 +22,9 @@ struct images_hooks {
     /* The same for a guest that this host has asked it to make. */
     bool (*is_ordered)(const struct daemon *d, const struct vi_id *to,
                        const uint8_t hash[IMAGE_HASH]);
+    /* The same for a protected guest whose standby it is, or is to become. */
+    bool (*is_standby)(const struct daemon *d, const struct vi_id *to,
+                       const uint8_t hash[IMAGE_HASH]);
 };
 
 /* ---- what is here (images.c) ---- */
@@ -48,7 +51,16 @@ bool image_may_start(const struct hv_description *desc, const uint8_t hash[IMAGE
 void images_pin(struct daemon *d, struct hv_guest *guests, unsigned n);
 
 /* Makes an image of a few MiB at most, unless it is here. It blocks meanwhile. (put.c) */
-int images_put(struct daemon *d, const uint8_t *bytes, size_t len, char *why, size_t cap);
+int images_put(struct daemon *d, const uint8_t *bytes, size_t len, bool is_public, char *why,
+               size_t cap);
+
+/* ---- guests' own images (private.c) ---- */
+/* Let that host fetch one for a while, or those of a guest that it is offered. */
+void image_permit(struct daemon *d, const struct vi_id *to, const uint8_t hash[IMAGE_HASH]);
+void images_permit_guest(struct daemon *d, const struct vi_id *to,
+                         const struct hv_description *guest);
+/* A file of `xl` names the guest's images, so they stay until a person removes them. */
+void images_keep_for(struct daemon *d, const struct hv_description *guest);
 
 /* Fetches an image of an environment unless it is here. Returns 0, VI_EAGAIN while it comes, or
  * VI_ENOTFOUND if it can't be had. (put.c) */

@@ -15,6 +15,7 @@
 #define IMAGE_ENEMY_FOR  (10 * VI_MIN) /* how long a host is distrusted */
 #define IMAGE_SCAN       (60 * VI_SEC) /* between two looks through the folders */
 #define IMAGE_KEEP       (15 * VI_MIN) /* no image is removed so soon: its guest may still come */
+#define IMAGE_PERMITS    128           /* one more takes the place of the oldest */
 #define IMAGE_SPARE      (64U << 20)   /* bytes of the disk that images leave free */
 #define IMAGE_FINISHED   (5 * VI_MIN)  /* how long a download that is over is still shown */
 
@@ -72,7 +73,8 @@ struct image_look; /* search.c */
 /* One download. */
 struct fetching {
     bool used, over, closing;
-    bool discard; /* a person cancelled it: remove what has come */
+    bool is_public; /* a source has a name for it */
+    bool discard;   /* a person cancelled it: remove what has come */
     struct daemon *d;
     uint8_t hash[IMAGE_HASH];
     char name[IMAGE_NAME_MAX];
@@ -120,6 +122,13 @@ struct images_daemon {
         vi_time at;
     } enemy[IMAGE_ENEMIES];
     unsigned next_enemy;
+    struct image_permit {
+        struct vi_id to;
+        uint8_t hash[IMAGE_HASH];
+        vi_time until;
+    } permit[IMAGE_PERMITS];
+    unsigned next_permit;
+    vi_time next_sweep;
     /* `violin image add`: one at a time */
     struct {
         bool busy, over;
@@ -162,6 +171,16 @@ int image_free_room(struct daemon *d, uint64_t bytes, uint64_t available, uint8_
 /* A host that sent or stated something wrong is distrusted for IMAGE_ENEMY_FOR. */
 void image_enemy(struct daemon *d, const struct vi_id *peer, const char *why);
 bool image_is_enemy(const struct daemon *d, const struct vi_id *peer);
+
+/* ---- private.c ---- */
+bool image_is_private(const struct image_file *f);
+/* Does that host take a guest with this image, by a migration or as its standby? */
+bool image_is_permitted(struct daemon *d, const struct vi_id *to, const uint8_t hash[IMAGE_HASH]);
+/* A new guest is about to need it, whatever has become of the former ones. */
+void image_is_wanted(struct image_file *f);
+void image_sweep(struct daemon *d, vi_time now);
+/* rpc.c: takes it out of the list and the cache. */
+void image_delete(struct daemon *d, struct image_file *f);
 
 /* ---- search.c: who has an image? ---- */
 typedef void image_found_cb(void *arg, const struct vi_id *peer, const struct image_found *found);

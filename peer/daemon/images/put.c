@@ -10,14 +10,15 @@
 #define FILE_NAME     ".add-of-the-peer"
 #define FAILURE_HOLDS (5 * VI_MIN)
 
-int images_put(struct daemon *d, const uint8_t *bytes, size_t len, char *why, size_t cap)
+int images_put(struct daemon *d, const uint8_t *bytes, size_t len, bool is_public, char *why,
+               size_t cap)
 {
     char path[CONFIG_TEXT + sizeof FILE_NAME];
     struct image_file made = {0}, *known;
 
     image_hash(bytes, len, made.hash);
     if ((known = image_here(d, made.hash))) {
-        known->used = vi_clock_wall();
+        image_is_wanted(known);
         return 0;
     }
 
@@ -29,6 +30,7 @@ int images_put(struct daemon *d, const uint8_t *bytes, size_t len, char *why, si
         return VI_EIO;
     }
 
+    made.is_public = is_public;
     image_keep(d, &made);
     if (image_here(d, made.hash))
         return 0;

@@ -270,10 +270,12 @@ void images_do_image_fetch(struct daemon *d, struct rpc_call *call)
 {
     char text[IMAGE_PATH_MAX], why[200];
     uint8_t hash[IMAGE_HASH];
-    const struct image_file *f;
+    struct image_file *f;
     if (!rpc_param_text(call, "image", true, text, sizeof text))
         return;
     f = image_by_text(d, text, why, sizeof why);
+    if (f && image_is_private(f))
+        image_is_wanted(f);
     if (!d->images->scanned)
         rpc_error(call, VI_EAGAIN, "this host is still reading its images: try again in a moment");
     else if (f)
@@ -399,12 +401,27 @@ static bool only_a_name(struct daemon *d, struct image_file *f, const char *text
     return true;
 }
 
+static void forget_whole(struct daemon *d, struct image_file *f)
+{
+    struct fetching *came = image_getting(d, f->hash);
+
+    if (came && came->over && !came->core && LIST_EMPTY(&came->coming))
+        came->used = false; /* the download's figures go, too */
+    image_forget(d, f);
+}
+
+/* Without a worker, so that none can delete a new file of the same name. */
+void image_delete(struct daemon *d, struct image_file *f)
+{
+    if (!image_store_remove(d->cfg.image_cache, f->hash))
+        forget_whole(d, f);
+}
+
 void images_do_image_remove(struct daemon *d, struct rpc_call *call)
 {
     char text[IMAGE_PATH_MAX], why[200];
     struct image_file *f;
     struct disk_job *j;
-    struct fetching *came;
     const char *by;
     if (!rpc_param_text(call, "image", true, text, sizeof text))
         return;
@@ -432,10 +449,7 @@ void images_do_image_remove(struct daemon *d, struct rpc_call *call)
                      f->name[0] ? f->name : text);
         daemon_event_done(d, daemon_event(d, EVENT_OF_IMAGE, f->name, "image %s is removed",
                                           f->name[0] ? f->name : text));
-        image_forget(d, f);
-        came = image_getting(d, j->remove[0]);
-        if (came && came->over && !came->core && LIST_EMPTY(&came->coming))
-            came->used = false; /* the download's figures go, too */
+        forget_whole(d, f);
         start(j);
     }
 }
@@ -528,10 +542,11 @@ static void keep_names(const struct image_file *was, struct image_file *f)
         return;
     }
     memcpy(f->also, was->also, sizeof f->also);
+    f->added |= was->added;
     if (!was->name[0])
         return;
     memcpy(f->name, was->name, sizeof f->name);
-    if (!image_add_name(f, f->also, name)) /* it has very many: the new one counts */
+    if (name[0] && !image_add_name(f, f->also, name)) /* it has very many: the new one counts */
         memcpy(f->name, name, sizeof f->name);
 }
 
@@ -570,13 +585,13 @@ void images_do_image_add(struct daemon *d, struct rpc_call *call)
     char file[32], name[IMAGE_NAME_MAX];
     struct taking *t;
     if (!rpc_param_text(call, "file", true, file, sizeof file) ||
-        !rpc_param_text(call, "name", true, name, sizeof name))
+        !rpc_param_text(call, "name", false, name, sizeof name))
         return;
     if (!own_file_name(file)) {
         rpc_error(call, VI_EINVAL, "`%.40s` is not a file that `image.begin` has named", file);
         return;
     }
-    if (!name_can_be_taken(d, call, name))
+    if (name[0] && !name_can_be_taken(d, call, name))
         return;
     t = im->adding.busy ? NULL : calloc(1, sizeof *t);
     if (!t) {
@@ -587,7 +602,7 @@ void images_do_image_add(struct daemon *d, struct rpc_call *call)
     memset(&im->adding, 0, sizeof im->adding);
     snprintf(im->adding.file, sizeof im->adding.file, "%s", file);
     snprintf(im->adding.f.name, sizeof im->adding.f.name, "%s", name);
-    im->adding.f.added = true;
+    im->adding.f.added = name[0] != '\0';
     t->req.data = t;
     t->d = d;
     t->im = im;

@@ -28,8 +28,9 @@
 struct image_file {
     uint8_t hash[IMAGE_HASH], manifest[IMAGE_HASH]; /* manifest: the hash of its manifest */
     uint64_t size;
-    bool cached; /* in the cache folder, not in one of image-dirs */
-    bool added;  /* a person added it, so it isn't removed to make room */
+    bool cached;    /* in the cache folder, not in one of image-dirs */
+    bool added;     /* a person added it, so it isn't removed to make room */
+    bool is_public; /* it is no guest's own, although it has no name here: see private.c */
     char path[IMAGE_PATH_MAX];
     char name[IMAGE_NAME_MAX]; /* "": it has none */
     /* Further names, each with a / before it: those under which people added the same bytes, and
@@ -38,7 +39,8 @@ struct image_file {
     uint64_t inode, links;
     /* In ns. A file with the same times, size and inode is taken to be unchanged. */
     int64_t mtime, ctime;
-    vi_time used; /* when a guest or another host last needed it, by the wall clock */
+    vi_time used;      /* when a guest or another host last needed it, by the wall clock */
+    vi_time needed_at; /* private.c; 0: nothing has needed it since it was asked for */
 };
 
 /* The progress of a long operation, which another thread may read, and may stop. */

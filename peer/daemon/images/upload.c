@@ -4,8 +4,8 @@
  * writes each through a socket pair into a bulk stream. The stream is as fast as the other host
  * reads, and as `image-bandwidth` allows. To end the thread early, its socket is shut down.
  *
- * Members of the own domain may have all images. A host of another domain may have only those of
- * guests here whose environment it takes part in. */
+ * Members of the own domain may have all images but guests' own (private.c). A host of another
+ * domain may have only those of guests here whose environment it takes part in. */
 #include "peer/daemon/images/internal.h"
 
 #include <errno.h>
@@ -62,12 +62,20 @@ static bool is_of_its_guest(struct daemon *d, const struct vi_id *peer,
     return false;
 }
 
-static bool may_have(struct daemon *d, const struct vi_id *peer, const uint8_t hash[IMAGE_HASH])
+static bool may_have(struct daemon *d, const struct vi_id *peer, const struct image_file *f)
 {
+    const uint8_t *hash = f->hash;
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
-    if (net_is_member(d, peer) || d->images->hooks->is_replicated(d, peer, hash) ||
-        d->images->hooks->is_ordered(d, peer, hash))
+
+    if (d->images->hooks->is_replicated(d, peer, hash) ||
+        d->images->hooks->is_ordered(d, peer, hash) || is_of_its_guest(d, peer, hash))
         return true;
+    /* With `operate`, it can read the guest's disks anyway, and needs these for a backup. */
+    if (image_is_private(f))
+        return caps_operate(net_caps_of(d, peer)) || image_is_permitted(d, peer, hash);
+    if (net_is_member(d, peer))
+        return true;
+
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);
         unsigned n =
@@ -76,7 +84,7 @@ static bool may_have(struct daemon *d, const struct vi_id *peer, const uint8_t h
             if (!memcmp(of[k], hash, IMAGE_HASH))
                 return true;
     }
-    return is_of_its_guest(d, peer, hash);
+    return false;
 }
 
 /* NULL also if two images have the name: then the other host must ask by hash. */
@@ -97,7 +105,7 @@ int images_find(struct daemon *d, const struct vi_id *from, const uint8_t *body,
     if (err)
         return err;
     f = q.by_name ? by_name(d, q.name) : image_here(d, q.hash);
-    if (!f || !may_have(d, from, f->hash))
+    if (!f || !may_have(d, from, f))
         return VI_ENOTFOUND;
     memcpy(a.hash, f->hash, IMAGE_HASH);
     memcpy(a.manifest, f->manifest, IMAGE_HASH);
@@ -278,7 +286,7 @@ int images_send(struct daemon *d, const struct vi_id *from, const uint8_t *body,
             return 0; /* the question came twice, and the stream is under way */
     }
     f = image_here(d, q.hash);
-    if (!f || !may_have(d, from, q.hash))
+    if (!f || !may_have(d, from, f))
         return VI_ENOTFOUND;
     if (!net_bulk(d) || its >= IMAGE_GIVES_EACH || d->images->n_giving >= IMAGE_GIVES)
         return VI_EFULL;

@@ -16,11 +16,16 @@ struct granting {
     unsigned n_included;
     char included[GRANT_NAMED][HV_NAME_MAX];
     bool reseeded;
+    uint64_t keeps_guests; /* a new owner gets the former one's */
 };
 
 /* reseed.c: takes from the template what belongs to a former owner, or to a withdrawn key. Returns
  * 0, or an error with why. */
 int grant_reseed(struct granting *g, struct env *e, char *why, size_t cap);
+/* The same for the grant's end. The user data may be the owner's, so it goes, too. */
+int grant_unseed(struct granting *g, struct env *e, char *why, size_t cap);
+/* Would the guests go to somebody else than their last owner? */
+bool grant_passes_on(const struct granting *g, const struct env *e);
 
 /* differences.c: writes the field `changes`, records each in the audit, and adds warnings of what
  * is lost by the way. */

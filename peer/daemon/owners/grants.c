@@ -5,8 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/common/doctor/doctor.h"
+#include "peer/base/text.h"
 #include "peer/daemon/envs/named.h"
+#include "peer/daemon/envs/tenants.h"
 
 #define UNSAID UINT32_MAX
 
@@ -67,21 +68,12 @@ void owners_do_env_grants(struct daemon *d, struct rpc_call *call)
     rpc_end(call);
 }
 
-/* QEMU emulates the disks up to xvdd, and Violin restricts it only without such a disk. */
-static bool has_root_qemu(const struct hv_guest *g)
-{
-    for (unsigned i = 0; g->type == HV_HVM && i < g->n_disks; i++)
-        if (strcmp(g->disks[i].vdev, "xvde") < 0)
-            return true;
-    return false;
-}
-
 void owners_write_status(struct daemon *d, struct vi_writer *w)
 {
     unsigned all = 0, owned = 0;
 
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
-        const struct env *e = has_root_qemu(g) ? envs_of_guest(d, g) : NULL;
+        const struct env *e = envs_has_root_qemu(d, g) ? envs_of_guest(d, g) : NULL;
         all += e != NULL;
         owned += envs_if_granted(e, g->name) != NULL;
     }
@@ -279,12 +271,48 @@ static void compare(struct granting *g, const struct env *e, const struct roster
                         "%s has no template, so its owner can't grow it: `violin env "
                         "apply` stores one",
                         e->def.name);
-    if (!known || spec.hvm)
-        objections_warn(&g->found, DOCTOR_QEMU ". " DOCTOR_QEMU_REMEDY);
-    if (e->def.bridge[0] && !env_is_cardless(&e->def))
-        objections_warn(&g->found,
-                        "the owner gets %s on the bridge %s, and reaches the hosts on that LAN",
-                        g->is.guests.only_named ? "guests" : "every guest", e->def.bridge);
+}
+
+/* What the grant has covered before stays, so that its keys and its end can always be changed. */
+static void judge_exposure(struct granting *g, const struct env *e, const struct roster *r)
+{
+    bool is_new = strcmp(g->before.owner, g->is.owner) != 0;
+    struct provision_spec spec;
+    char why[OBJECTION_TEXT];
+
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++) {
+        const char *name = row->is.name;
+        bool joins = vi_id_equal(&row->is.env, &g->env) &&
+                     grant_covers(&g->is, e->def.name, name) &&
+                     (is_new || !grant_covers(&g->before, e->def.name, name));
+
+        if (joins && envs_refuse_exposure(row->is.exposure, name, why, sizeof why))
+            objections_refuse(&g->found, "%s", why);
+    }
+
+    unsigned of_nodes = (provision_template(e, &spec) ? provision_exposure_of(&spec) : 0) |
+                        (envs_exposes_lan(e) ? EXPOSES_LAN : 0U);
+    if (is_new && envs_refuse_exposure(of_nodes, "a new node", why, sizeof why))
+        objections_refuse(&g->found, "%s", why);
+}
+
+/* Nobody can tell what the former owner has left on their disks. */
+static void judge_inheritance(struct granting *g, const struct env *e, const struct roster *r)
+{
+    char names[100] = "", host[DAEMON_NAME];
+
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
+        if (vi_id_equal(&row->is.env, &g->env) && grant_covers(&g->is, e->def.name, row->is.name))
+            vi_text_item(names, sizeof names, ", ", "%s", row->is.name);
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+        if (h->reply != ROSTER_ANSWERS)
+            vi_text_item(names, sizeof names, ", ", "any on %s", roster_host_name(r, h, host));
+
+    if (names[0] && !g->keeps_guests && grant_passes_on(g, e))
+        objections_refuse(&g->found,
+                          "the former owner may still get into these guests, and have files there: "
+                          "%s. Remove them first, or add `--keep-guests`",
+                          names);
 }
 
 static void write_guests(struct vi_writer *w, const char *key, const struct env *e,
@@ -306,7 +334,7 @@ static void write_guests(struct vi_writer *w, const char *key, const struct env 
 static int store(struct granting *g, struct env *e, char *why, size_t cap)
 {
     const struct env_template former = e->template;
-    int err = grant_reseed(g, e, why, cap);
+    int err = (g->is.owner[0] ? grant_reseed : grant_unseed)(g, e, why, cap);
 
     if (!err)
         err = envs_set_grant(g->d, e, &g->is, why, cap);
@@ -327,6 +355,8 @@ static void on_roster(struct roster *r)
     }
 
     compare(g, e, r);
+    judge_exposure(g, e, r);
+    judge_inheritance(g, e, r);
     if (rpc_failed(g->call, g->found.refusal[0] ? VI_EINVAL : 0, g->found.refusal) ||
         rpc_failed(g->call, store(g, e, why, sizeof why), why))
         return;
@@ -358,6 +388,7 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
         read_limit(call, "max_mib", UINT32_MAX, &g->is.max.memory_mib) &&
         read_limit(call, "max_vcpus", GRANT_VCPUS_MAX, &g->is.max.vcpus) &&
         read_limit(call, "max_disk_mib", UINT32_MAX, &g->is.max.disk_mib) &&
+        rpc_param_uint(call, "keep_guests", 1, &g->keeps_guests) &&
         read_limit(call, "until", GRANT_UNTIL_MAX, &g->is.until) &&
         !remote_ask_roster(d, &(struct roster_question){.env = g->env}, on_roster, g))
         rpc_error(call, VI_EAGAIN, "too many questions are under way: try again in a moment");
@@ -366,23 +397,19 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
 void owners_do_env_ungrant(struct daemon *d, struct rpc_call *call)
 {
     struct env *e = envs_named(d, call);
-    struct objections found = {.n = 0};
-    struct provision_spec spec;
+    struct granting *g;
     char why[300] = "";
-    if (!e)
+    if (!e || rpc_failed(call, envs_may_grant(d, e, why, sizeof why), why) ||
+        !(g = rpc_state(call, sizeof *g)))
         return;
 
-    if (envs_owner(e)[0] && provision_template(e, &spec) && spec.cloud)
-        objections_warn(&found,
-                        "new nodes of `env resize` still get any keys and user data of %s, until "
-                        "there is another owner",
-                        envs_owner(e));
-    if (rpc_failed(call, envs_set_grant(d, e, &(struct env_grant){0}, why, sizeof why), why))
+    *g = (struct granting){.d = d, .call = call, .env = e->def.id, .before = e->grant};
+    if (rpc_failed(call, store(g, e, why, sizeof why), why))
         return;
 
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", e->def.name);
-    if (found.n)
-        put_texts(w, "warnings", found.warning, found.n);
+    if (g->found.n)
+        put_texts(w, "warnings", g->found.warning, g->found.n);
     rpc_end(call);
 }

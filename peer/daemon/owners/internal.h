@@ -65,8 +65,14 @@ struct owners {
     bool snapshotting[ENV_MAX];          /* by the environment's place */
     struct vi_id asking[OWNER_REQUESTS]; /* environments; zero: free */
     struct owner_console console[OWNER_CONSOLES];
-    struct grant_watch watch[ENV_MAX]; /* by the environment's place */
+    struct grant_watch watch[ENV_MAX];          /* by the environment's place */
+    struct reservations *reservations[ENV_MAX]; /* the same; NULL until it has an owner */
+    vi_time next_reservation;
 };
+
+/* reserved.c */
+void grant_reserved_turn(struct daemon *d, vi_time now);
+void grant_reserved_free(struct daemon *d);
 
 /* owners.c */
 rpc_done owners_ignore;

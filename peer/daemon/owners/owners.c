@@ -26,8 +26,11 @@ int owners_open(struct daemon *d, const struct rpc_entry *methods)
 
 void owners_close(struct daemon *d)
 {
-    if (d->owners)
-        rpc_close(d->owners->socket);
+    if (!d->owners)
+        return;
+
+    rpc_close(d->owners->socket);
+    grant_reserved_free(d);
 }
 
 void owners_turn(struct daemon *d, vi_time now)
@@ -36,6 +39,8 @@ void owners_turn(struct daemon *d, vi_time now)
 
     /* After a boot, a look at the guests must come before the keeper starts them. */
     bool sees_guests = host_recovered(d) && !host_guests_unknown(d);
+    if (sees_guests && !d->stopping)
+        grant_reserved_turn(d, now);
     if (now < d->owners->next_look && d->owners->saw_guests == sees_guests)
         return;
     d->owners->next_look = now + LOOK_EVERY;

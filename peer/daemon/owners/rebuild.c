@@ -17,8 +17,7 @@ static bool can_be_made_again(struct owner_request *q, const struct env *e)
         return rpc_refuse(q->call, VI_ESTATE,
                           "some hosts don't answer, so no node can be made: try again later");
 
-    struct grant_size size = provision_size_of(&spec);
-    return !envs_check_limits(e, (unsigned)number, &size, why, sizeof why) ||
+    return !provision_check_grant(e, (unsigned)number, &spec, why, sizeof why) ||
            rpc_refuse(q->call, VI_EAUTH, "a new %s would exceed your grant: ask the operator",
                       q->name);
 }

@@ -25,6 +25,14 @@ static bool changes_hands(const struct granting *g, const struct env *e)
     return envs_ever_granted(g->d, e) && strcmp(g->before.owner, g->is.owner) && !same_keys;
 }
 
+bool grant_passes_on(const struct granting *g, const struct env *e)
+{
+    bool returns = !g->before.owner[0] && !strcmp(g->is.owner, e->former.last) &&
+                   envs_is_former_key(e, g->is.key[0]);
+
+    return changes_hands(g, e) && !returns;
+}
+
 /* The operator may have made the nodes anew before giving them away. */
 static bool is_made_for_new_owner(const struct granting *g, const struct seed_template *t)
 {
@@ -56,7 +64,7 @@ static bool hand_over(struct granting *g, struct seed_template *t)
 }
 
 /* Keys that were never the owner's, such as the operator's, stay. */
-static bool replace_withdrawn_keys(struct granting *g, struct seed_template *t)
+static bool drop_withdrawn_keys(struct granting *g, struct seed_template *t)
 {
     const char *text = t->keys, *line;
     uint8_t key[GRANT_KEY_SIZE];
@@ -66,19 +74,25 @@ static bool replace_withdrawn_keys(struct granting *g, struct seed_template *t)
 
     memcpy(next, g->keys, sizeof next);
     while ((line = ssh_key_next(&text, &len))) {
-        bool is_plain = ssh_key_hash(line, key);
-        if (is_plain && grant_has_key(&g->is, key))
+        if (ssh_key_hash(line, key) && grant_has_key(&g->is, key))
             continue;
 
-        if (is_plain && grant_has_key(&g->before, key))
+        if (ssh_key_find(line, len, key) && grant_has_key(&g->before, key) &&
+            !grant_has_key(&g->is, key))
             any = true;
         else
             vi_text_item(next, sizeof next, "\n", "%.*s", (int)len, line);
     }
-    if (!any)
+    if (any)
+        memcpy(t->keys, next, sizeof next);
+    return any;
+}
+
+static bool replace_withdrawn_keys(struct granting *g, struct seed_template *t)
+{
+    if (!drop_withdrawn_keys(g, t))
         return false;
 
-    memcpy(t->keys, next, sizeof next);
     objections_warn(
         &g->found,
         "existing nodes still let the removed key in: take it out of their authorized_keys");
@@ -102,12 +116,6 @@ int grant_reseed(struct granting *g, struct env *e, char *why, size_t cap)
     bool is_cloud = provision_template(e, &spec) && spec.cloud && spec.n_disks;
     bool new_hands = changes_hands(g, e);
 
-    if (new_hands)
-        objections_warn(
-            &g->found,
-            "existing guests keep their disks and snapshots, with any keys, user data and files of "
-            "%s. `violin env resize %s 0` deletes the nodes, but not the head",
-            g->before.owner[0] ? g->before.owner : "the former owner", e->def.name);
     if (!is_cloud && g->user_data[0])
         return vi_fail(VI_EINVAL, why, cap, "`user-data` is for guests from a `cloud` image");
     if (!is_cloud || (!new_hands && !keys_withdrawn(g) && !g->user_data[0]))
@@ -129,5 +137,24 @@ int grant_reseed(struct granting *g, struct env *e, char *why, size_t cap)
         memcpy(seed.user_data, g->user_data, sizeof seed.user_data);
     else if (!g->reseeded && !new_hands)
         return 0;
+    return provision_template_set_seed(g->d, e, &spec, &seed, why, cap);
+}
+
+int grant_unseed(struct granting *g, struct env *e, char *why, size_t cap)
+{
+    struct provision_spec spec;
+    struct seed_template seed;
+    if (!g->before.owner[0] || !provision_template(e, &spec) || !spec.cloud || !spec.n_disks)
+        return 0;
+
+    int err = provision_template_seed(g->d, e, &spec, &seed);
+    if (err == VI_EAGAIN)
+        return vi_fail(err, why, cap,
+                       "the seed of new nodes is being fetched: try again in a moment");
+    if (err)
+        begin_anew(g, &spec, &seed);
+
+    (void)drop_withdrawn_keys(g, &seed);
+    seed.user_data[0] = '\0';
     return provision_template_set_seed(g->d, e, &spec, &seed, why, cap);
 }

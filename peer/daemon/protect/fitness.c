@@ -10,6 +10,7 @@
 
 #include "peer/base/text.h"
 #include "peer/daemon/disks/verify/verify.h"
+#include "peer/daemon/envs/tenants.h"
 
 static enum survive_fitness say(char why[SURVIVE_WHY], enum survive_fitness is, const char *text)
 {
@@ -36,6 +37,8 @@ static void on_checked(void *arg, int err, const char *detail)
     char why[SURVIVE_WHY];
 
     snprintf(why, sizeof why, "%s", detail);
+    if (envs_check_exposure(pg->d, &pg->recipe.description, EXPOSES_LAN, why, sizeof why))
+        err = VI_EAUTH;
     pg->step_due = 0;
     pg->checked = !err;
     if (!err) {

@@ -37,6 +37,9 @@ int protect_recipe_answer(struct daemon *d, const uint8_t *body, size_t len, uin
 int protect_home_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 /* The name of a guest that this host may have to start from that image, or NULL. */
 const char *protect_needs_image(const struct daemon *d, const uint8_t hash[IMAGE_HASH]);
+/* Does that host need it as a standby of one of this host's guests? */
+bool protect_offers_image(const struct daemon *d, const struct vi_id *to,
+                          const uint8_t hash[IMAGE_HASH]);
 /* Memory for guests that this host is taking over. */
 uint64_t protect_promised_kb(const struct daemon *d);
 /* For host_failovers(). Guests whose memory is promised already are left out. */

@@ -161,6 +161,27 @@ const char *protect_needs_image(const struct daemon *d, const uint8_t hash[IMAGE
     return NULL;
 }
 
+static bool is_standby(const struct survive_view *v, const struct vi_id *host)
+{
+    for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
+        if (vi_id_equal(&v->entry->standby[i].host, host))
+            return true;
+    return vi_id_equal(&v->invited.host, host) || vi_id_equal(&v->entry->target.host, host);
+}
+
+bool protect_offers_image(const struct daemon *d, const struct vi_id *to,
+                          const uint8_t hash[IMAGE_HASH])
+{
+    const struct protected_guest *pg;
+    struct survive_view v;
+
+    LIST_FOREACH (pg, &d->protect->guests, link)
+        if (image_may_start(&pg->recipe.description, hash) &&
+            survive_find(d->survive, &pg->guest, &v) && is_standby(&v, to))
+            return true;
+    return false;
+}
+
 /* ---- recipes ---- */
 
 int protected_set_recipe(struct protected_guest *pg, const uint8_t *data, size_t len)

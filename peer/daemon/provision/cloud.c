@@ -16,6 +16,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/provision/input/input.h"
 #include "xen/disks/image/cloud_image.h"
+#include "xen/disks/image/inspect.h"
 
 /* It runs inside a PVH guest, and boots that by the guest's own grub.cfg. */
 #define GRUB      "/usr/lib/grub-xen/grub-i386-xen_pvh.bin"
@@ -132,26 +133,52 @@ static int size_root(struct daemon *d, struct provision_spec *s, const char *nam
                    mib, mib);
 }
 
-static int make_image(struct daemon *d, const uint8_t *bytes, size_t len, bool keep,
-                      uint8_t hash[HV_HASH_SIZE], char *why, size_t cap)
+static int make_seed(struct daemon *d, const uint8_t *bytes, size_t len, bool keep,
+                     uint8_t hash[HV_HASH_SIZE], char *why, size_t cap)
 {
     image_hash(bytes, len, hash);
-    return keep ? images_put(d, bytes, len, why, cap) : 0;
+    return keep ? images_put(d, bytes, len, false, why, cap) : 0;
+}
+
+/* A simulated guest runs no kernel, so any bytes will do for it. The caller frees them. */
+static uint8_t *read_grub(const struct daemon *d, size_t *len)
+{
+    if (strcmp(host_machine(d)->kind, "simulated") != 0)
+        return read_whole(GRUB, GRUB_MOST, len);
+    *len = strlen(GRUB);
+    return (uint8_t *)strdup(GRUB);
 }
 
 static int take_grub(struct daemon *d, struct provision_spec *s, bool keep, char *why, size_t cap)
 {
     size_t len;
-    uint8_t *grub = read_whole(GRUB, GRUB_MOST, &len);
+    uint8_t *grub = read_grub(d, &len);
 
     if (!grub)
         return vi_fail(VI_EUNSUPPORTED, why, cap,
                        "a PVH guest boots a cloud image with " GRUB
                        ", which this host lacks: install "
                        "grub-xen-host, or use the type `hvm`");
-    int err = make_image(d, grub, len, keep, s->kernel, why, cap);
+    image_hash(grub, len, s->kernel);
+    int err = keep ? images_put(d, grub, len, true, why, cap) : 0;
     free(grub);
     return err;
+}
+
+bool provision_cloud_suits_pvh(struct daemon *d, const struct env *e,
+                               const struct provision_spec *s)
+{
+    const struct image_file *f = image_here(d, s->disk[0]);
+    struct provision_spec stored;
+    size_t len;
+
+    if (e)
+        return provision_template(e, &stored) && !stored.hvm;
+
+    uint8_t *grub = read_grub(d, &len);
+    bool has_grub = grub != NULL;
+    free(grub);
+    return has_grub && f && !image_needs_firmware(f->path);
 }
 
 int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const char *image,
@@ -164,7 +191,7 @@ int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const c
     if (!err && !s->hvm)
         err = take_grub(d, s, keep, why, cap);
     if (!err)
-        err = make_image(d, template, (size_t)len, keep, s->disk[s->n_disks - 1], why, cap);
+        err = make_seed(d, template, (size_t)len, keep, s->disk[s->n_disks - 1], why, cap);
     return err;
 }
 
@@ -246,7 +273,7 @@ int provision_template_set_seed(struct daemon *d, struct env *e, struct provisio
     uint8_t bytes[SEED_TEMPLATE_MAX];
     int len = seed_template_encode(t, bytes);
     int err =
-        len < 0 ? len : make_image(d, bytes, (size_t)len, true, s->disk[s->n_disks - 1], why, cap);
+        len < 0 ? len : make_seed(d, bytes, (size_t)len, true, s->disk[s->n_disks - 1], why, cap);
     if (err)
         return err;
 
@@ -259,8 +286,8 @@ int provision_template_set_seed(struct daemon *d, struct env *e, struct provisio
 static bool competes_with_grant(const struct env *e, const struct provision_spec *order,
                                 struct provision_spec *stored)
 {
-    return order->cloud && envs_owner(e)[0] && provision_template(e, stored) &&
-           stored->owners_seed && stored->cloud && stored->n_disks;
+    return order->cloud && provision_template(e, stored) && stored->owners_seed && stored->cloud &&
+           stored->n_disks;
 }
 
 void provision_judge_seed(const struct env *e, struct provision_spec *s, const char *keys)
@@ -273,7 +300,8 @@ void provision_judge_seed(const struct env *e, struct provision_spec *s, const c
         return;
 
     for (const char *line; (line = ssh_key_next(&keys, &len)); n++)
-        granted += ssh_key_hash(line, key) && grant_has_key(&e->grant, key);
+        granted += envs_owner(e)[0] ? ssh_key_hash(line, key) && grant_has_key(&e->grant, key)
+                                    : !ssh_key_find(line, len, key) || !envs_is_former_key(e, key);
     s->owners_seed = n > 0 && granted == n;
 }
 

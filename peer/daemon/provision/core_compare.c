@@ -55,8 +55,9 @@ static unsigned bit(enum provision_difference what, bool differs)
 static unsigned compare_traits(const struct provision_spec *s, const struct provision_traits *has,
                                struct provision_traits wanted)
 {
-    bool usual =
-        s->usual_max && (has->max_mib == 2 * has->mib || (s->hvm && has->max_mib == has->mib));
+    bool is_usually_fixed = s->hvm || s->cloud;
+    bool usual = s->usual_max &&
+                 (has->max_mib == 2 * has->mib || (is_usually_fixed && has->max_mib == has->mib));
 
     return bit(DIFFERS_MEMORY, has->mib != wanted.mib) |
            bit(DIFFERS_MAX_MEMORY, has->max_mib != wanted.max_mib && !usual) |

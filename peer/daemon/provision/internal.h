@@ -156,6 +156,9 @@ bool provision_cloud_read(struct rpc_call *call, const struct provision_spec *s,
  * and the template's hash. keep: these two become images. */
 int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const char *image,
                              const struct seed_template *t, bool keep, char *why, size_t cap);
+/* For an order without a type. e: the environment if it exists, whose nodes keep their type. */
+bool provision_cloud_suits_pvh(struct daemon *d, const struct env *e,
+                               const struct provision_spec *s);
 /* Sets `owners_seed` if an order with these keys may replace the seed that a grant has chosen. */
 void provision_judge_seed(const struct env *e, struct provision_spec *s, const char *keys);
 /* Gives any other order the grant's seed. Returns whether it had another one. */

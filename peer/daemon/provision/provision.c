@@ -17,6 +17,7 @@
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/envs/tenants.h"
 
 /* An environment's definition is removed once no host takes part in it any more. A host may still
  * do so for the length of a lease of an environment move. If no guest had to be removed, only the
@@ -205,8 +206,7 @@ static bool unsure(void *arg, const struct vi_id *env, bool is_new, char *why, s
 static int may_make(void *arg, const struct vi_id *env, const struct provision_spec *s,
                     unsigned number, char *why, size_t cap)
 {
-    struct grant_size size = provision_size_of(s);
-    return envs_check_grant(envs_by_id(arg, env), number, &size, why, cap);
+    return provision_check_grant(envs_by_id(arg, env), number, s, why, cap);
 }
 
 static void made_abroad(void *arg, const struct vi_id *job, const struct vi_id *env,
@@ -376,6 +376,8 @@ static void on_checked(void *arg, int err, const char *detail)
     char why[PROVISION_WHY];
     snprintf(why, sizeof why, "%s", lacks ? lacks : detail);
     err = lacks ? VI_EUNSUPPORTED : err;
+    if (!o->kept && envs_check_exposure(o->d, &o->desc, EXPOSES_LAN, why, sizeof why))
+        err = VI_EAUTH;
     if (err == VI_ENOTFOUND && images_come(o, why, sizeof why))
         err = VI_EAGAIN;
     if (err || !guest_has_disks(&o->disks))

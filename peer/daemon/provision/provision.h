@@ -96,6 +96,10 @@ int provision_template_seed(struct daemon *d, const struct env *e, const struct 
 int provision_template_set_seed(struct daemon *d, struct env *e, struct provision_spec *s,
                                 const struct seed_template *t, char *why, size_t cap);
 struct grant_size provision_size_of(const struct provision_spec *s);
+unsigned provision_exposure_of(const struct provision_spec *s); /* see envs/tenants.h */
+/* As envs_check_grant(), for a new node of this kind. */
+int provision_check_grant(const struct env *e, unsigned number, const struct provision_spec *s,
+                          char *why, size_t cap);
 
 /* May e have guests on a host that no job can ask? Then why says which, and what to do. */
 bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap);

@@ -5,6 +5,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/daemon/envs/named.h"
+#include "peer/daemon/envs/tenants.h"
 
 #define TEMPLATE_WITHIN (10 * VI_SEC) /* after the environment's definition */
 
@@ -21,6 +22,22 @@ struct grant_size provision_size_of(const struct provision_spec *s)
         if (s->sectors[i] >> 11 > size.disk_mib)
             size.disk_mib = (uint32_t)(s->sectors[i] >> 11);
     return size;
+}
+
+unsigned provision_exposure_of(const struct provision_spec *s)
+{
+    return s->hvm && s->n_disks ? EXPOSES_QEMU : 0;
+}
+
+int provision_check_grant(const struct env *e, unsigned number, const struct provision_spec *s,
+                          char *why, size_t cap)
+{
+    const struct grant_size size = provision_size_of(s);
+    int err = envs_check_grant(e, number, &size, why, cap);
+
+    return err || !envs_owner(e)[0]
+               ? err
+               : envs_refuse_exposure(provision_exposure_of(s), "a new node", why, cap);
 }
 
 void provision_keep_template(struct daemon *d, struct env *e, const struct provision_spec *s)

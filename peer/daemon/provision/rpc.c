@@ -26,6 +26,7 @@ struct making {
     bool add;   /* the environment exists already; with `look`: the order is being applied */
     bool check; /* only checks the order */
     bool head, strict;
+    bool chooses_type; /* of a cloud guest, once its image is found */
     unsigned first, guests, shares, priority;
     uint64_t run_time_s; /* or ENV_RUN_TIME_STAYS */
     struct vi_id job, head_host;
@@ -187,6 +188,7 @@ static bool read_boot(struct rpc_call *call, struct making *m)
         return rpc_refuse(call, VI_EINVAL, "`%s` is not a firmware: use `bios` or `uefi`",
                           firmware);
     s->hvm = type[0] ? !strcmp(type, "hvm") : s->cloud || s->disc || firmware[0];
+    m->chooses_type = s->cloud && !type[0] && !s->disc && !firmware[0];
     if (type[0] && !s->hvm && strcmp(type, "pvh") != 0)
         return rpc_refuse(call, VI_EINVAL, "`%s` is not a type of guests: use `pvh` or `hvm`",
                           type);
@@ -338,7 +340,9 @@ static void choose_seed(struct making *m, const struct env *e)
     if (!m->look && provision_use_owners_seed(e, &m->spec))
         objections_warn(&m->found,
                         "new guests get the keys, user data, gateway and name servers of the "
-                        "template, since `ssh-key` doesn't match the grant of %s",
+                        "template, since `ssh-key` %s%s",
+                        envs_owner(e)[0] ? "doesn't match the grant of "
+                                         : "is missing, or has a former owner's key",
                         envs_owner(e));
 }
 
@@ -429,11 +433,10 @@ static bool might_double(struct making *m)
 static bool exceeds_grant(struct making *m)
 {
     const struct env *e = m->add && !m->look ? envs_by_name(m->d, m->name) : NULL;
-    struct grant_size size = provision_size_of(&m->spec);
     unsigned last = m->guests ? m->first + m->guests - 1 : 0;
     char why[300] = "";
 
-    return rpc_failed(m->call, envs_check_grant(e, last, &size, why, sizeof why), why);
+    return rpc_failed(m->call, provision_check_grant(e, last, &m->spec, why, sizeof why), why);
 }
 
 static void go(struct making *m)
@@ -613,8 +616,11 @@ static bool can_work(struct making *m)
 /* Only an order that can work leaves its template as an image. */
 static bool complete(struct making *m)
 {
+    const struct env *e = m->add || m->look ? envs_by_name(m->d, m->name) : NULL;
     bool cloud = m->spec.cloud;
 
+    if (m->chooses_type && provision_cloud_suits_pvh(m->d, e, &m->spec))
+        m->spec.hvm = m->spec.no_kernel = false;
     for (unsigned i = 0; i < m->spec.n_disks; i++)
         if (m->copy[i])
             provision_source_add(&m->spec.source, i, m->file[2 + i], m->spec.disk[i]);

@@ -10,6 +10,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/remote/wire.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/images/images.h"
 
 #define CALLS_MOST    32
 #define RESTARTS_MOST 3              /* of the other host, during a call that changes nothing */
@@ -216,6 +217,20 @@ static bool only_checks(const struct rpc_entry *e, const uint8_t *params, size_t
     return strstr(e->takes, "check") && vi_field_number(map, "check") == 1;
 }
 
+/* A restore and `guest apply` let the guest's host fetch what they have added here. */
+static void permit_fetch(struct daemon *d, const struct vi_id *host, const uint8_t *params,
+                         size_t len)
+{
+    char text[IMAGE_HASH_TEXT];
+    uint8_t hash[IMAGE_HASH];
+    struct vi_reader map;
+
+    vi_reader_init(&map, params, len);
+    if (!image_hash_parse(hash, vi_field_text(map, "image", text, sizeof text)) &&
+        net_is_member(d, host) && remote_member_operates(d, &d->me.id))
+        image_permit(d, host, hash);
+}
+
 void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
                     const struct rpc_entry *e, const uint8_t *params, size_t len)
 {
@@ -242,6 +257,8 @@ void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
     r->q.n_params = (unsigned)len;
     LIST_INSERT_HEAD(&d->remote->calls, r, link);
     d->remote->n_calls++;
+    if (e->method == images_do_image_fetch)
+        permit_fetch(d, host, params, len);
 }
 
 int remote_host_by_name(struct daemon *d, struct rpc_call *call, const char *name, struct vi_id *id)

@@ -7,7 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/common/keeper/settings.h"
-#include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/envs/tenants.h"
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/remote/roster_wire.h"
@@ -114,13 +114,15 @@ static void add_size(const struct daemon *d, struct roster_entry *e, uint64_t ma
 }
 
 /* A guest's settings may differ from what it runs with, until its next start. */
-static void add_sizes(struct daemon *d, struct roster_entry *e)
+static void add_sizes(struct daemon *d, struct roster_entry *e, bool of_one_env)
 {
     struct hv_description next;
     struct found_guest g;
 
     if (!host_find_by_id(d, &e->id, &g))
         return;
+    if (of_one_env) /* as a grant asks; it is too dear for every list */
+        e->exposure = (uint8_t)envs_exposure_of(d, &g);
     if (g.listed)
         add_size(d, e, g.listed->max_kb, g.listed->vcpus, g.listed->disks, g.listed->n_disks);
     if (g.kept && guest_described(&g.kept->is, &next))
@@ -270,7 +272,7 @@ static void add_details(struct daemon *d, const struct roster_question *q, bool 
         add_boot_size(d, e);
     add_addresses(d, e);
     if (envs_by_id(d, &e->env))
-        add_sizes(d, e);
+        add_sizes(d, e, !vi_id_is_zero(&q->env));
 }
 
 int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,

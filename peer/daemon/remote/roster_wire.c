@@ -17,6 +17,9 @@ const struct codec roster_question_codec = CODEC(roster_question, CODEC_UNBOUNDE
                F_OPTIONAL(F_BOOL(roster_question, remembered),
                           F_OPTIONAL(F_BOOL(roster_question, trails))))));
 
+#define LATEST_FIELDS \
+    F_OPTIONAL(F_BOOL(roster_entry, needs_release), F_OPTIONAL(F_ANY(roster_entry, exposure)))
+
 static const struct codec entry_codec = CODEC(roster_entry, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(roster_entry, id),
     F_BYTES(roster_entry, env),
@@ -36,8 +39,7 @@ static const struct codec entry_codec = CODEC(roster_entry, CODEC_UNBOUNDED, F_T
                                                 F_OPTIONAL(F_BYTES(roster_entry, gone_to),
                                                     F_OPTIONAL(
                                                         F_BOOL(roster_entry, is_hosts_own),
-                                                        F_OPTIONAL(F_BOOL(roster_entry,
-                                                                          needs_release)))))))),
+                                                        LATEST_FIELDS)))))),
     F_LATER));
 
 static const struct codec page_codec = CODEC(roster_page, CODEC_UNBOUNDED, F_TUPLE(

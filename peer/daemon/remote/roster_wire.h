@@ -35,6 +35,7 @@ struct roster_entry {
     uint8_t status, reason;
     uint32_t age_ms;
     uint32_t max_mib, max_vcpus, max_disk_mib; /* what a grant limits, also while it is off */
+    uint8_t exposure;                          /* see envs/tenants.h */
     uint32_t boot_vcpus, boot_mib;             /* what it would start with, if it has no domain */
     /* Of host_job_of(). Only a member that asks for one guest is told. */
     char job[ROSTER_JOB], operation[ROSTER_JOB];

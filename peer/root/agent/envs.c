@@ -139,7 +139,49 @@ int agent_env_end(struct agent *a, const struct vi_id *id, bool remove_bridge, c
         e->used = false;
     }
     agent_bridge_name(id, bridge);
+    if (remove_bridge)
+        (void)agent_reserve_set(bridge, NULL, &(struct agent_links){0}, why, why_size);
     return remove_bridge ? agent_bridge_remove(bridge, why, why_size) : 0;
+}
+
+static bool is_filtered(struct agent *a, const struct agent_reserved *r, const struct agent_link *l)
+{
+    char first[AGENT_IFNAME];
+
+    for (const struct agent_guest *g = a->guests; r->n && g < a->guests + a->n_guests; g++) {
+        agent_vif_name(a, g, 0, first);
+        if (agent_port_domid(l) != g->domid && strcmp(l->name, first) != 0)
+            continue;
+        for (unsigned i = 0; i < r->n_guests; i++)
+            if (r->domid[i] == g->domid)
+                return true;
+    }
+    return false;
+}
+
+int agent_env_filter(struct agent *a, const struct agent_request *q, char *why, size_t why_size)
+{
+    struct agent_env *e = agent_env_find(a, &q->uuid);
+    uint64_t hash = vi_bucket(&q->reserved, sizeof q->reserved);
+    struct agent_links ports = {0};
+    unsigned n = 0;
+
+    if (!e || agent_links_read(&ports)) {
+        agent_links_free(&ports);
+        return e ? VI_EAGAIN : VI_ENOTFOUND;
+    }
+    for (const struct agent_link *l = ports.link; l < ports.link + ports.n; l++)
+        if (is_filtered(a, &q->reserved, l)) {
+            hash += vi_bucket(&l->index, sizeof l->index);
+            ports.link[n++] = *l;
+        }
+    ports.n = n;
+
+    bool stands = hash == e->filtered && (!n || agent_reserve_stands(e->bridge));
+    int err = stands ? 0 : agent_reserve_set(e->bridge, &q->reserved, &ports, why, why_size);
+    e->filtered = err ? 0 : hash;
+    agent_links_free(&ports);
+    return err;
 }
 
 /* Each environment can have one interface of the host. `iface` gets the one that is to join it. */

@@ -12,6 +12,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "peer/common/link/iface.h"
+#include "peer/root/agent/links.h"
+
 /* Installs the chain on an existing bridge. A previous chain is replaced in one transaction, so
  * that the bridge is never without. Returns 0, or VI_EIO with a sentence in why. */
 int agent_guard_set(const char *bridge, char *why, size_t why_size);
@@ -20,5 +23,12 @@ int agent_guard_set(const char *bridge, char *why, size_t why_size);
 bool agent_guard_stands(const char *bridge);
 /* Removes the chain, before or after the bridge is removed. Does nothing if there is none. */
 void agent_guard_remove(const char *bridge);
+
+/* A second table, BRIDGE-reserved, drops what these ports send with one of r's addresses. It is
+ * replaced in one transaction, and removed if there are no ports. Returns 0, VI_EAGAIN if a port
+ * has just gone, or VI_EIO with a sentence in why. */
+int agent_reserve_set(const char *bridge, const struct agent_reserved *r,
+                      const struct agent_links *ports, char *why, size_t why_size);
+bool agent_reserve_stands(const char *bridge);
 
 #endif

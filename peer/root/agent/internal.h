@@ -47,6 +47,7 @@ struct agent_env {
     unsigned mended;
     vi_time mended_at;
     struct agent_probe probe;
+    uint64_t filtered; /* a hash of what agent_env_filter() has installed */
 };
 
 /* A guest that was seen on an environment's bridge. The peer may touch no others. */
@@ -237,6 +238,8 @@ int agent_env_end(struct agent *a, const struct vi_id *id, bool remove_bridge, c
 int agent_lan_listen(struct agent *a, const struct agent_request *q, char *why, size_t why_size);
 int agent_lan_attach(struct agent *a, const struct agent_request *q, char *why, size_t why_size);
 int agent_lan_detach(struct agent *a, const struct agent_request *q, char *why, size_t why_size);
+/* Carries out AGENT_ENV_RESERVE. */
+int agent_env_filter(struct agent *a, const struct agent_request *q, char *why, size_t why_size);
 struct agent_env *agent_env_find(struct agent *a, const struct vi_id *id);
 /* Checks that the host's protection from its guests (firewall.h) is still there, and puts it back
  * if not. */
@@ -263,6 +266,8 @@ void agent_vlans_judge(const struct agent *a, const struct agent_guest *g, struc
  * if there are none. Returns 0 or VI_ENOMEM. */
 int agent_vlans_pin(struct agent *a, const struct hv_guest *guests, unsigned n,
                     struct hv_guest **pinned);
+/* True: the paused guest that the job has built needs certain VLANs, and this answers the job. */
+bool agent_vlans_check_built(struct agent_job *j, uint32_t domid, uint64_t kb);
 void agent_vlans_end(struct agent *a);
 
 /* repair.c: looks at the environments' bridges, TAPs, LANs and vifs, and puts back what others have

@@ -252,7 +252,8 @@ static void on_restore(void *arg, int err, const char *detail, uint32_t domid, u
     }
     agent_unfinished_restored(j, domid);
     remember(j->a, domid, &d->uuid, d->max_kb, d->vcpus);
-    agent_result(j, &link_built, &(struct link_built){domid, kb}, -1);
+    if (!agent_vlans_check_built(j, domid, kb))
+        agent_result(j, &link_built, &(struct link_built){domid, kb}, -1);
 }
 
 /* ---- carrying out ---------------------------------------------------------------------------- */
@@ -554,6 +555,7 @@ static bool go_on_host(struct agent_job *j)
     case AGENT_ENV_ATTACH: agent_answer(j, agent_lan_attach(a, q, why, sizeof why), why); break;
     case AGENT_ENV_DETACH: agent_answer(j, agent_lan_detach(a, q, why, sizeof why), why); break;
     case AGENT_ENV_BRIDGE: agent_declare(j); break;
+    case AGENT_ENV_RESERVE: agent_answer(j, agent_env_filter(a, q, why, sizeof why), why); break;
     case AGENT_UDP_BUFFERS: go_udp_buffers(j); break;
     case AGENT_TCP_BUFFERS: agent_answer(j, connection_enlarge(j->fd, (int)q->value), ""); break;
     case AGENT_ENV_CLOSE:

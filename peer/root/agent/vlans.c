@@ -2,7 +2,9 @@
  *
  * An environment is the one LAN that a new port of its bridge is in. Only that LAN is proved,
  * carried by the overlay, and told of a guest's arrival. What a hook or a person has set on a port
- * isn't in the guest's configuration, so the guest would arrive in another VLAN. */
+ * isn't in the guest's configuration, so the guest would arrive in another VLAN.
+ *
+ * A guest that boots gets a new port. It may only run if that has the VLANs of its former one. */
 #include "peer/root/agent/internal.h"
 
 #include <stdlib.h>
@@ -11,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/root/agent/bridges/ovs.h"
+#include "peer/common/keeper/settings.h"
 
 #define LINUX_EVERY (1 * VI_SEC)
 #define OVS_EVERY   (5 * VI_SEC) /* it takes a process */
@@ -202,6 +205,61 @@ void agent_vlans_judge(const struct agent *a, const struct agent_guest *g, struc
         obstacles_add(o, "use `bridge=NAME.VLAN`, and declare that", LOST, p->name, p->vlans);
 }
 
+/* Of its first port that has its own, or "". */
+static const char *vlans_of(const struct agent *a, const struct agent_guest *g)
+{
+    const struct agent_ports *unusual = &a->vlans.of_linux;
+    char first[AGENT_IFNAME], own[AGENT_IFNAME];
+
+    agent_vif_name(a, g, 0, first);
+    for (const struct agent_port *p = unusual->port; p < unusual->port + unusual->n; p++)
+        if (is_port_of(p, g, first) && declared(a, p->bridge, own))
+            return p->vlans;
+
+    const struct agent_port *p = unmatched_ovs(a, g, first, false);
+    return p ? p->vlans : "";
+}
+
+static void on_destroyed(void *job, int err, const char *detail)
+{
+    struct agent_job *j = job;
+    char why[AGENT_WHY], wanted[HV_VLANS];
+
+    snprintf(why, sizeof why,
+             GUEST_LACKS_VLANS
+             " (%s) here: set them in its vif script, or start it without them by `--yes`",
+             guest_vlans(j->q.description.options, wanted));
+    agent_answer(j, VI_EUNSUPPORTED, err ? detail : why);
+}
+
+static void on_ports_read(void *job)
+{
+    struct agent_job *j = job;
+    const struct hv_description *d = &j->q.description;
+    struct agent_guest g = {.domid = j->q.domid, .uuid = d->uuid};
+    struct hypervisor *h = j->a->hv;
+    char wanted[HV_VLANS];
+
+    for (unsigned i = 0; i < d->n_vifs; i++)
+        memcpy(g.bridges[i], d->vifs[i].bridge, sizeof g.bridges[i]);
+    if (!strcmp(vlans_of(j->a, &g), guest_vlans(d->options, wanted)))
+        agent_result(j, &link_built, &(struct link_built){j->q.domid, j->q.kb}, -1);
+    else if (!h || h->ops->destroy(h, g.domid, &g.uuid, on_destroyed, j))
+        on_destroyed(j, 0, "");
+}
+
+bool agent_vlans_check_built(struct agent_job *j, uint32_t domid, uint64_t kb)
+{
+    char wanted[HV_VLANS];
+    if (j->q.method != AGENT_CREATE || !guest_vlans(j->q.description.options, wanted)[0])
+        return false;
+
+    j->q.domid = domid;
+    j->q.kb = kb;
+    agent_vlans_read(j->a, on_ports_read, j);
+    return true;
+}
+
 int agent_vlans_pin(struct agent *a, const struct hv_guest *guests, unsigned n,
                     struct hv_guest **pinned)
 {
@@ -224,6 +282,7 @@ int agent_vlans_pin(struct agent *a, const struct hv_guest *guests, unsigned n,
             memcpy(*pinned, guests, n * sizeof *guests);
         }
         (*pinned)[i].obstacles = all;
+        snprintf((*pinned)[i].vlans, HV_VLANS, "%s", vlans_of(a, g));
         hv_guest_judge(&(*pinned)[i]);
     }
     return 0;

@@ -36,6 +36,12 @@ STAND_IN(void, datapath_show, struct datapath *d, const struct vi_id *env, const
     (void)d, (void)env, (void)mac;
 }
 
+STAND_IN(void, datapath_write, struct datapath *d, const struct vi_id *env,
+         const uint8_t frame[FRAME_ANNOUNCEMENT])
+{
+    (void)d, (void)env, (void)frame;
+}
+
 STAND_IN(void, datapath_hold, struct datapath *d, const struct vi_id *env, const uint8_t mac[6],
          enum datapath_hold what)
 {

@@ -32,6 +32,7 @@ struct contents {
     uint64_t size;
     uint64_t needs, usual; /* the size that it must have, and that it should have */
     bool partitions, efi_partition, file_system, disc, kernel;
+    uint64_t largest_at, largest; /* of its partitions, in sectors */
 };
 
 static uint64_t little(const uint8_t *bytes, unsigned n)
@@ -55,6 +56,15 @@ static void raise_to(uint64_t *size, uint64_t least)
 
 /* ---- raw ---- */
 
+static void note_partition(struct contents *c, uint64_t first, uint64_t end)
+{
+    raise_to(&c->needs, end * SECTOR);
+    if (end > first && end - first > c->largest) {
+        c->largest_at = first;
+        c->largest = end - first;
+    }
+}
+
 static void measure_gpt(struct contents *c)
 {
     const uint8_t *header = c->head + SECTOR;
@@ -65,7 +75,7 @@ static void measure_gpt(struct contents *c)
     for (uint64_t n = little(header + 80, 4); n && step >= 128 && at + step <= HEAD;
          n--, at += step) {
         if (little(c->head + at, 8))
-            raise_to(&c->needs, (little(c->head + at + 40, 6) + 1) * SECTOR);
+            note_partition(c, little(c->head + at + 32, 6), little(c->head + at + 40, 6) + 1);
         c->efi_partition |= has(c, at, "\x28\x73\x2a\xc1\x1f\xf8\xd2\x11");
     }
 }
@@ -84,7 +94,7 @@ static void measure_mbr(struct contents *c)
             continue;
         c->partitions = true;
         c->efi_partition |= p[4] == 0xef;
-        raise_to(&c->needs, (little(p + 8, 4) + little(p + 12, 4)) * SECTOR);
+        note_partition(c, little(p + 8, 4), little(p + 8, 4) + little(p + 12, 4));
     }
 }
 
@@ -142,14 +152,14 @@ struct qcow2 {
     struct contents *file;
     unsigned bits, entry_bytes; /* of a cluster's size; in a table of the second level */
     uint64_t disk_bytes, read;
-    uint64_t first; /* the entry of the disk's first cluster */
+    uint64_t wanted, first; /* the number of the first cluster that is read, and its entry */
 };
 
 static void measure_cluster(struct qcow2 *q, uint64_t entry, uint64_t number)
 {
     uint64_t at = entry & QCOW2_OFFSET, size = UINT64_C(1) << q->bits;
 
-    if (number == 0)
+    if (number == q->wanted)
         q->first = entry;
     if (entry & QCOW2_COMPRESSED) {
         unsigned split = 70 - q->bits;
@@ -192,8 +202,9 @@ static unsigned qcow2_features(const struct contents *c)
     return c->head[7] == 3 ? c->head[79] : 0;
 }
 
-/* False: the beginning of its disk isn't known. What else is damaged, qemu-img says. */
-static bool measure_qcow2(int fd, struct contents *file, struct contents *disk)
+/* Reads its disk from the byte `from` on. False: that isn't possible. What else is damaged,
+ * qemu-img says. */
+static bool measure_qcow2(int fd, struct contents *file, uint64_t from, struct contents *disk)
 {
     const uint8_t *h = file->head;
     struct cloud_image image;
@@ -203,12 +214,13 @@ static bool measure_qcow2(int fd, struct contents *file, struct contents *disk)
     file->needs = SECTOR;
     if (cloud_image_judge(h, file->size, &image) || q.bits < 9 || q.bits > 21)
         return false;
+    q.wanted = from >> q.bits;
     disk->size = q.disk_bytes = image.bytes;
     raise_to(&file->needs, cloud_image_number(h + 48, 8) + 1); /* its reference counts */
     measure_table(&q, cloud_image_number(h + 40, 8) & QCOW2_OFFSET, cloud_image_number(h + 36, 4),
                   true, 0);
 
-    if (1U << q.bits < HEAD)
+    if (1U << q.bits < HEAD || q.wanted << q.bits != from)
         return false;
     if (q.first & QCOW2_COMPRESSED)
         return compressed_cluster(fd, q.first & ((UINT64_C(1) << (70 - q.bits)) - 1), disk->head,
@@ -313,7 +325,7 @@ static void inspect(int fd, uint64_t size, const char *name, enum image_use use,
         return;
     }
 
-    bool known = measure_qcow2(fd, &file, &disk);
+    bool known = measure_qcow2(fd, &file, 0, &disk);
     judge_download(&file, name, f);
     if (qcow2_features(&file) & QCOW2_CORRUPT)
         objections_warn(f, "QEMU has marked the image %s as corrupt: use `qemu-img check`", name);
@@ -331,6 +343,40 @@ void image_inspect(const char *path, const char *name, enum image_use use, struc
     if (!fstat(fd, &st) && S_ISREG(st.st_mode))
         inspect(fd, (uint64_t)st.st_size, name, use, f);
     close(fd);
+}
+
+static bool read_disk(int fd, uint64_t from, struct contents *disk)
+{
+    struct contents file = {.size = (uint64_t)lseek(fd, 0, SEEK_END)};
+
+    *disk = (struct contents){.size = 0};
+    if (!file_read_all_at(fd, file.head, HEAD, 0))
+        return false;
+    return has(&file, 0, "QFI\xfb") ? measure_qcow2(fd, &file, from, disk)
+                                    : file_read_all_at(fd, disk->head, HEAD, from);
+}
+
+static bool needs_firmware(int fd)
+{
+    struct contents disk, root;
+    if (!read_disk(fd, 0, &disk))
+        return true;
+
+    measure_raw(&disk);
+    if (!disk.partitions && !disk.file_system && !little(disk.head, 8))
+        return false; /* no firmware would boot it either */
+    return !memmem(disk.head, SECTOR, "GRUB ", 5) ||
+           !read_disk(fd, disk.largest_at * SECTOR, &root) || !has(&root, 1024 + 56, "\x53\xef");
+}
+
+bool image_needs_firmware(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    bool needs = fd < 0 || needs_firmware(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return needs;
 }
 
 const char *image_target_use(const char *path, const struct stat *st)

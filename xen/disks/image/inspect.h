@@ -23,6 +23,10 @@ enum image_use {
  * seconds. Messages call the image `name`. Of a file that can't be opened, nothing is said. */
 void image_inspect(const char *path, const char *name, enum image_use use, struct objections *f);
 
+/* May GRUB for Xen fail to boot this cloud image? It finds only the menu of Debian and its
+ * relatives. Those have GRUB in their boot sector, and ext4 in their largest partition. */
+bool image_needs_firmware(const char *path);
+
 /* Says what uses a device or file that is to be overwritten, or returns NULL. A file's readers keep
  * what they have opened, so they don't count. */
 const char *image_target_use(const char *path, const struct stat *st);

@@ -234,6 +234,8 @@ static void report(const struct cloning *s, const msgpack_object *r)
 
     printf("%s is a clone of %s on %s, and is off: `violin guest start %s` starts it\n", name,
            original, cli_text(r, "host"), name);
+    if (cli_length(cli_get(r, "interfaces")))
+        printf("Its environment: %s\n", cli_text(r, "environment"));
     restore_report_owner(r);
     if (cli_get(r, "cloned_in_pool"))
         printf("No data was copied, since its disks are in the pool.\n");
@@ -286,7 +288,8 @@ static int do_clone(struct cli_client *c, struct args *a)
 
 static const struct cli_option options[] = {
     CLI_VALUE("env", 0, "ENV", env,
-              "Put the clone into this environment. A list like `inside,outside` names one for "
+              "Put the clone into this environment; the default is one of its own, trial-NAME. A "
+              "list like `inside,outside` names one for "
               "each network interface."),
     CLI_VALUE("without", 0, "DISKS", without,
               "Give the clone none of these disks, like `xvdb,xvdc`."),
@@ -305,7 +308,7 @@ const struct cli_command cli_guest_clone_commands[] = {
          "cut. If all are in `disk-pool`, no data is copied.\n"
          "The clone of a cloud guest gets its own host name, machine id and SSH host keys, and "
          "asks DHCP if it shares the network. Any other system still has the original's IP "
-         "addresses: use `--env`.\n"
+         "addresses.\n"
          "A writable disk on shared storage must be left out with `--without`.",
      .options = options,
      .fails = "there is no clone",

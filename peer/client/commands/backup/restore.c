@@ -140,6 +140,15 @@ static int fetch_image(struct restoring *s, unsigned i)
     if (s->a->check || !is_needed(s, s->m.image[i].hash) ||
         backup_fetch_image(s->c, s->a, hash, path))
         return 0;
+
+    /* A host without `operate` gets a private image only from the host that orders it to. */
+    struct cli_client here;
+    cli_client_init(&here, s->c->path);
+    bool is_passed_on = s->c->other[0] && backup_fetch_image(&here, s->a, hash, path) &&
+                        backup_fetch_image(s->c, s->a, hash, path);
+    cli_disconnect(&here);
+    if (is_passed_on)
+        return 0;
     if (s->a->replace)
         return cli_fail("nothing is replaced: the guest can't start without the image %.8s: %s",
                         hash, s->c->error);
@@ -512,7 +521,8 @@ static const struct cli_option options[] = {
               "Make a new guest of this name, with a UUID and MAC addresses of its own."),
     CLI_VALUE("env", 0, "NAME", env,
               "Put the guest into this environment instead of its own; a new guest with all of its "
-              "network interfaces. A list like `inside,outside` names one for each interface."),
+              "network interfaces. Without it, a new guest gets the environment trial-NAME. A list "
+              "like `inside,outside` names one for each interface."),
     CLI_FLAG(
         "replace", 0, replace,
         "Replace the original, which must be off, on its host. Its disks stay as stale copies."),

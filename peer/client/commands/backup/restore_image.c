@@ -52,25 +52,27 @@ static int copy_out(struct archive *from, int fd, const struct manifest_image *m
                : cli_fail("the backup is damaged: its image `%s` isn't as it was", m->name);
 }
 
-/* `image add` gives up root's rights and prints the hash, so it gets a process of its own. */
+/* `image add` gives up root's rights and prints the hash, so it gets a process of its own. Without
+ * a name, the image is private. */
 static int add(const struct cli_client *c, int fd, const char *name)
 {
-    char path[40], words[][8] = {"image", "add", "--name"}, copy[MANIFEST_NAME];
-    char *line[] = {words[0], words[1], path, words[2], copy, NULL};
+    char path[40], words[][8] = {"image", "add"}, option[MANIFEST_NAME + 8] = "--private";
+    char *line[] = {words[0], words[1], path, option, NULL};
     int status = -1;
 
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-    snprintf(copy, sizeof copy, "%s", name);
+    if (name[0])
+        snprintf(option, sizeof option, "--name=%s", name);
     fflush(NULL);
     pid_t child = fork();
     if (child == 0)
         _exit(freopen("/dev/null", "w", stdout)
-                  ? cli_run(&(struct cli_context){.socket = c->path}, 5, line)
+                  ? cli_run(&(struct cli_context){.socket = c->path}, 4, line)
                   : CLI_FAILED);
 
     while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
         ;
-    return status ? cli_fail("the image `%s` can't be added", name) : 0;
+    return status ? cli_fail("an image of the guest can't be added") : 0;
 }
 
 int cli_import_image(const struct cli_client *c, int fd, const char *hash, const char *name)
@@ -81,7 +83,7 @@ int cli_import_image(const struct cli_client *c, int fd, const char *hash, const
         return 0;
 
     snprintf(other, sizeof other, "%.40s-%.*s", name, HASH_IN_NAME, hash);
-    return add(c, fd, is_anothers_name(c, name, hash) ? other : name);
+    return add(c, fd, name[0] && is_anothers_name(c, name, hash) ? other : name);
 }
 
 int restore_image(const struct cli_client *c, struct archive *from, const struct manifest_image *m,
@@ -91,7 +93,8 @@ int restore_image(const struct cli_client *c, struct archive *from, const struct
     char hash[CHECKSUM_TEXT], name[MANIFEST_NAME], path[PATH_MAX];
 
     sodium_bin2hex(hash, sizeof hash, m->hash, sizeof m->hash);
-    if (only_check || image_field(c, hash, "path", path))
+    /* A private one that is here may be about to end with the guest's original. */
+    if (only_check || (m->name[0] && image_field(c, hash, "path", path)))
         return copy_out(from, -1, m);
 
     snprintf(path, sizeof path, "%s/violin-XXXXXX", folder);
@@ -103,7 +106,7 @@ int restore_image(const struct cli_client *c, struct archive *from, const struct
     snprintf(name, sizeof name, "restored-%.*s", HASH_IN_NAME, hash);
     int err = copy_out(from, fd, m);
     if (!err)
-        err = add(c, fd, m->name[0] && !is_anothers_name(c, m->name, hash) ? m->name : name);
+        err = add(c, fd, m->name[0] && is_anothers_name(c, m->name, hash) ? name : m->name);
     close(fd);
     return err;
 }

@@ -20,8 +20,7 @@ static void print_networks(const msgpack_object *r, const struct manifest *m, bo
 
     if (!cli_is_true(r, "new") || !cli_is_true(r, "shares_network"))
         return;
-    printf("It has a UUID and MAC addresses of its own, but shares a network with %s, and %s.\nFor "
-           "a trial, restore it with `--env` into an environment of its own.\n",
+    printf("It has a UUID and MAC addresses of its own, but shares a network with %s, and %s.\n",
            m->guest.name, reseeded ? "asks DHCP for its address" : "may take its IP addresses");
 }
 

@@ -378,7 +378,7 @@ static const struct cli_option create_options[] = {
     CLI_VALUE("user-data", 0, "FILE", user_data, "Give this file to cloud-init in each guest."),
     CLI_CHOICE("type", 0, "TYPE", type,
                "pvh or hvm. An hvm guest has an emulated PC around it; that is the default only "
-               "with `--cloud`, `--cdrom` or `--firmware`.",
+               "with `--cdrom`, `--firmware`, or a cloud image that GRUB for Xen can't boot.",
                "pvh hvm"),
     CLI_CHOICE("firmware", 0, "KIND", firmware,
                "What boots an hvm guest: bios or uefi; the default is bios.", "bios uefi"),
@@ -399,7 +399,7 @@ static const struct cli_option create_options[] = {
               "`--cloud` or `--cdrom`."),
     CLI_VALUE("max-memory", 0, "MIB", max_memory,
               "Memory to which a guest can grow; the default is twice its memory for pvh, and its "
-              "memory for hvm."),
+              "memory for hvm and cloud images."),
     CLI_VALUE("vcpus", 0, "N", vcpus, "CPUs of each guest; the default is 1."),
     CLI_VALUE("weight", 0, "N", weight, "Scheduler weight of each guest; the default is 256."),
     CLI_VALUE("append", 0, "TEXT", append, "The kernel's command line."),

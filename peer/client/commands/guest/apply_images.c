@@ -23,7 +23,7 @@ static bool has_image(struct cli_client *c, const char *hash)
 static int send_image(struct bringing *b, int fd, const char *hash, const char *path)
 {
     msgpack_object r;
-    int err = cli_import_image(&b->here, fd, hash, basename(path));
+    int err = cli_import_image(&b->here, fd, hash, cli_image_name(b->g->text, path));
     if (err || !b->there.other[0])
         return err;
 
@@ -42,6 +42,16 @@ static bool names_image(const char *text, const char *path)
         if (g.is.disks[i].readonly && !strcmp(g.disk[i].text, path))
             return true;
     return !strcmp(g.kernel.text, path) || !strcmp(g.ramdisk.text, path);
+}
+
+const char *cli_image_name(const char *text, const char *path)
+{
+    struct objections ignored = {.n = 0};
+    struct cfg_guest g;
+    bool boots = cfg_read(&g, text, CLI_ANY_CPUS, &ignored) &&
+                 (!strcmp(g.kernel.text, path) || !strcmp(g.ramdisk.text, path));
+
+    return boots ? basename(path) : "";
 }
 
 /* former: the hash that the path has had, or NULL. It stays if the file is gone. */

@@ -97,7 +97,8 @@ bool cli_hash_file(int fd, char out[CLI_HASH_TEXT])
 }
 
 /* A check only tells the peer the file's hash. */
-static int import_image(struct imports *im, const msgpack_object *need, bool only_checks)
+static int import_image(struct imports *im, const char *text, const msgpack_object *need,
+                        bool only_checks)
 {
     const char *path = cli_text(need, "path");
     char hash[CLI_HASH_TEXT];
@@ -108,7 +109,7 @@ static int import_image(struct imports *im, const msgpack_object *need, bool onl
     int err =
         cli_hash_file(fd, hash) ? 0 : refuse_need(im, need, "an image must be a readable file");
     if (!err && !only_checks)
-        err = cli_import_image(&im->line, fd, hash, basename(path));
+        err = cli_import_image(&im->line, fd, hash, cli_image_name(text, path));
     close(fd);
     if (!err)
         vi_text_add(im->images, sizeof im->images, "%s %s\n", hash, path);
@@ -142,7 +143,7 @@ static int import_one(struct imports *im, const struct args *a, const struct cli
     if (a->check && access(path, R_OK))
         return refuse_need(im, need, strerror(errno));
     if (cli_text_is(need, "kind", "image"))
-        return import_image(im, need, a->check);
+        return import_image(im, g->text, need, a->check);
     if (!a->check)
         return adopt_disk(im, cli_text(r, "name"), need);
 

@@ -74,6 +74,9 @@ void cli_print_attached(const msgpack_object *r);
 
 /* ---- ../backup/restore_image.c ---- */
 
+/* The name for an image of a guest's configuration `text`. Its disks and discs get "": they are
+ * private. */
+const char *cli_image_name(const char *text, const char *path);
 /* Makes the file an image of this host, unless it has it. It gets `name` if that is free. */
 int cli_import_image(const struct cli_client *c, int fd, const char *hash, const char *name);
 

@@ -191,7 +191,8 @@ static const struct cli_option options[] = {
     CLI_VALUE("image", 0, "IMAGE", disk, "Give it an image as a read-only disk."),
     CLI_VALUE("cdrom", 0, "IMAGE", cdrom, "Boot this disc until its first disk has a system."),
     CLI_CHOICE("type", 0, "TYPE", type,
-               "pvh or hvm; hvm is the default with `--cloud`, `--cdrom` or `--firmware`.",
+               "pvh or hvm; hvm is the default with `--cdrom`, `--firmware`, or a cloud image that "
+               "GRUB for Xen can't boot.",
                "pvh hvm"),
     CLI_CHOICE("firmware", 0, "KIND", firmware, "bios, which is the default, or uefi.",
                "bios uefi"),

@@ -103,7 +103,8 @@ static int do_grant(struct cli_client *c, struct args *a)
         P_NUMBER_IF(a->max_disk, "max_disk_mib", disk), P_NUMBER_IF(a->deadline, "until", until),
         P_TEXT_IF(include[0], "include", include), P_NUMBER_IF(a->rebuild, "rebuild", rebuild > 0),
         P_NUMBER_IF(a->max_snapshots, "max_snapshots", snapshots),
-        P_TEXT_IF(user_data[0], "user_data", user_data));
+        P_TEXT_IF(user_data[0], "user_data", user_data),
+        P_NUMBER_IF(a->keep_guests, "keep_guests", 1));
     int err = cli_order(c, a, "env.grant", p, &r);
     if (err)
         return err;
@@ -161,6 +162,8 @@ static const struct cli_option grant_options[] = {
     CLI_VALUE("max-snapshots", 0, "N", max_snapshots,
               "The most snapshots that the owner may take of each guest; the default is 0."),
     CLI_VALUE("user-data", 0, "FILE", user_data, "Give this file to cloud-init in new nodes."),
+    CLI_FLAG("keep-guests", 0, keep_guests,
+             "Give a new owner the former one's guests, with all keys and files in them."),
     {0}};
 
 const struct cli_command cli_env_grant_commands[] = {
@@ -171,14 +174,16 @@ const struct cli_command cli_env_grant_commands[] = {
              "At the end date its guests stop, and nothing is deleted. For the same owner, options "
              "that are left out keep their values. Another owner inherits none of them, and new "
              "nodes no longer get the former keys and user data.\n"
-             "Give other people PVH guests: the QEMU of a default cloud guest runs as root.",
+             "No grant covers a guest whose QEMU runs as root, or one on a bridge with a host's "
+             "address.",
      .options = grant_options,
      .fails = "this host lacks `operate`, or the guests exceed the limits already",
      .ask = do_grant},
     {.name = "env ungrant",
      .args = "ENV",
      .what = "Withdraw an environment's grant.",
-     .text = "The owner's consoles close. The guests run on, without limits or an end date.",
+     .text = "The owner's consoles close. The guests run on, without limits or an end date. New "
+             "nodes get neither the owner's keys nor the user data.",
      .call = {"env.ungrant", "name", print_withdrawn}},
     {.name = NULL}};
 

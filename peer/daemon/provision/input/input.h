@@ -13,6 +13,8 @@ const char *ssh_key_next(const char **text, size_t *len);
 void ssh_keys_check(const char *text, const char *where, struct objections *f);
 /* The SHA-256 of the key on a checked line. False: the line begins with options. */
 bool ssh_key_hash(const char *line, unsigned char hash[32]);
+/* The same for a line of that length, which may begin with options. */
+bool ssh_key_find(const char *line, size_t len, unsigned char hash[32]);
 
 /* User data, or a part of it. */
 struct user_data {

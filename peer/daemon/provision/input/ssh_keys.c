@@ -156,6 +156,14 @@ bool ssh_key_hash(const char *line, unsigned char hash[32])
            !crypto_hash_sha256(hash, key, len);
 }
 
+bool ssh_key_find(const char *line, size_t len, unsigned char hash[32])
+{
+    for (size_t at = 0; at < len; at += strcspn(line + at, BLANKS) + 1)
+        if (ssh_key_hash(line + at, hash))
+            return true;
+    return false;
+}
+
 void ssh_keys_check(const char *text, const char *where, struct objections *f)
 {
     const char *line;

@@ -150,6 +150,17 @@ static void fetch_images(struct daemon *d, struct host_search *s, const struct p
     }
 }
 
+/* A host gets a seed only from the host that orders the guest. */
+static bool has_seed(struct daemon *d, struct host_search *s, const struct provision_search *q)
+{
+    int err = q->spec->cloud ? images_obtain(d, q->spec->disk[q->spec->n_disks - 1], &q->env) : 0;
+
+    if (err && err != VI_EAGAIN)
+        refuse(s,
+               "this host can't fetch their seed: use one with `operate`, or `violin env apply`");
+    return !err;
+}
+
 struct invitation {
     struct daemon *d;
     struct vi_id subject;
@@ -244,10 +255,10 @@ int provision_search(void *daemon, const struct provision_search *q,
 {
     struct host_search *s = search_of(daemon, q);
 
-    if (s->stage == SEARCH_NEW && !q->domain[0])
-        search_at_home(daemon, s, q);
-    else if (s->stage == SEARCH_NEW)
+    if (s->stage == SEARCH_NEW && q->domain[0])
         s->stage = SEARCH_FETCHES;
+    else if (s->stage == SEARCH_NEW && has_seed(daemon, s, q))
+        search_at_home(daemon, s, q);
     if (s->stage == SEARCH_FETCHES)
         fetch_images(daemon, s, q);
     if (s->stage == SEARCH_INVITES)

@@ -21,7 +21,7 @@ static uint32_t number_between(const char *text, const char *prefix, char after)
 }
 
 /* `vifname` renames vif3.0, but not its device vif-3-0. The emulated vif3.0-emu has no device. */
-static uint32_t domid_of(const struct agent_link *l)
+uint32_t agent_port_domid(const struct agent_link *l)
 {
     return l->device[0] ? number_between(l->device, "vif-", '-')
                         : number_between(l->name, "vif", '.');
@@ -40,7 +40,7 @@ static bool add(struct agent_ports *ports, const struct agent_link *l, const cha
     }
 
     struct agent_port *p = &ports->port[ports->n++];
-    p->domid = domid_of(l);
+    p->domid = agent_port_domid(l);
     snprintf(p->name, sizeof p->name, "%s", l->name);
     snprintf(p->bridge, sizeof p->bridge, "%s", bridge);
     snprintf(p->vlans, sizeof p->vlans, "%s", vlans);

@@ -6,7 +6,9 @@
 
 #include "peer/root/agent/links.h"
 
-#define PORT_VLANS 48
+#include "xen/hypervisor.h"
+
+#define PORT_VLANS HV_VLANS
 
 struct agent_port {
     char name[AGENT_IFNAME];
@@ -22,6 +24,8 @@ struct agent_ports {
     struct agent_port *port;
 };
 
+/* The Xen guest whose port it is; 0: none. */
+uint32_t agent_port_domid(const struct agent_link *l);
 /* Both replace what `ports` had, or return false and leave it. */
 bool agent_ports_read_linux(struct agent_ports *ports, const struct agent_links *links);
 /* `table` is what agent_ovs_list_ports() has written. */

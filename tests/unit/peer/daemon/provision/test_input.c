@@ -208,10 +208,41 @@ static void images_whole_and_cut(void **state)
     inspect(&images[1], MIB - 512, "?may be cut short");
 }
 
+/* Of two partitions, one at 4 KiB or at 1 MiB has ext4. The larger one decides. */
+static void images_for_grub(void **state)
+{
+    struct vi_rng rng;
+    (void)state;
+    vi_rng_seed(&rng, 3);
+
+    for (unsigned n = 0; n < 64; n++) {
+        bool has_grub = vi_rng_below(&rng, 2), is_second_ext = vi_rng_below(&rng, 2);
+        uint8_t sector[512] = {
+            0xeb, 0x63, [450] = 0x83, [454] = 8, [466] = 0x83, [471] = 8, [510] = 0x55, 0xaa};
+        int fd = memfd_create("image", 0);
+        char path[32];
+
+        sector[459] = (uint8_t)(1 + 2 * vi_rng_below(&rng, 3));
+        sector[475] = (uint8_t)(2 + 2 * vi_rng_below(&rng, 3));
+        if (has_grub)
+            memcpy(sector + 384, "GRUB ", 5);
+        assert_int_equal(ftruncate(fd, 2 * MIB), 0);
+        assert_true(file_write_all_at(fd, sector, sizeof sector, 0));
+        assert_true(file_write_all_at(fd, "\x53\xef", 2, (is_second_ext ? MIB : 4096) + 1080));
+
+        bool is_second_larger = sector[475] > sector[459];
+        snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+        assert_int_equal(image_needs_firmware(path),
+                         !has_grub || is_second_larger != is_second_ext);
+        close(fd);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(samples), cmocka_unit_test(a_key_that_loses_any_part_is_refused),
-        cmocka_unit_test(line_ends_do_not_matter), cmocka_unit_test(images_whole_and_cut)};
+        cmocka_unit_test(line_ends_do_not_matter), cmocka_unit_test(images_whole_and_cut),
+        cmocka_unit_test(images_for_grub)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,26 @@
+/* What would let an owner's guest take over a host. */
+#ifndef PEER_ENVS_TENANTS_H
+#define PEER_ENVS_TENANTS_H
+
+#include "peer/daemon/envs/lookup.h"
+
+/* These numbers are sent. */
+enum exposure {
+    EXPOSES_QEMU = 1, /* a QEMU serves it as root, so a bug in that opens the host */
+    EXPOSES_LAN = 2   /* it is on a bridge on which this host has an address */
+};
+
+/* Both return a mask of those, for this host. */
+unsigned envs_exposure(const struct daemon *d, const struct hv_description *g);
+unsigned envs_exposure_of(const struct daemon *d, const struct found_guest *g);
+/* Each of them alone: for a domain, and for an interface in the environment. */
+bool envs_has_root_qemu(const struct daemon *d, const struct hv_guest *g);
+bool envs_exposes_lan(const struct env *e);
+
+/* Returns 0 for an empty mask, and else VI_EAUTH with why. */
+int envs_refuse_exposure(unsigned exposure, const char *guest, char *why, size_t cap);
+/* The same for those of `kinds` that the guest has, if a grant covers it. */
+int envs_check_exposure(const struct daemon *d, const struct hv_description *g, unsigned kinds,
+                        char *why, size_t cap);
+
+#endif
