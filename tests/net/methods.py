@@ -11,7 +11,8 @@ HARMLESS_METHODS = {
         env.snapshots snapshot.tally domain.guests domain.news domain.details absent env.list env.show env.jobs env.job
         env.look env.moves env.move.show env.grants env.rules protection events events.follow trace explain history
         usage plan todo handover.list handover.show mode.get image.list image.show image.adding disk.list disk.show
-        disk.making disk.verify.show wake.show drain.show drain.sent cert domains federation.card revocations""",
+        disk.making disk.verify.show wake.show drain.show drain.sent cert domains federation.card revocations
+        queue""",
     "It only carries or reports other calls, which are judged themselves.": """
         host.use retry operation.id operation.start operation.attach operation.report operation.announce guest.text
         guest.restore.part backup.stream console.join""",
