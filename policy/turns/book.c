@@ -137,6 +137,10 @@ static struct turn_job *job_of(struct turns *s, vi_time now, const struct vi_id 
     struct turn_job *j = turn_job_find(b, env);
     if (j || b->n_jobs == TURN_JOBS || !(j = calloc(1, sizeof *j)))
         return j;
+    if (!(j->spot = turn_grown(NULL, 0, sizeof *j->spot))) {
+        free(j);
+        return NULL;
+    }
 
     j->env = *env;
     j->known_since = j->whole_at = now;

@@ -90,7 +90,14 @@ struct turns *turns_new(const struct turns_config *cfg)
 
     s->cfg = *cfg;
     s->look_at = s->ask_at = VI_NEVER;
-    return s;
+    /* Empty lists aren't NULL, since C allows no arithmetic on that. */
+    s->share = turn_grown(NULL, 0, sizeof *s->share);
+    s->asking = turn_grown(NULL, 0, sizeof *s->asking);
+    if (s->share && s->asking)
+        return s;
+
+    turns_free(s);
+    return NULL;
 }
 
 void turns_configure(struct turns *s, const struct turns_config *cfg)

@@ -10,6 +10,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 /* Hosts 0 to 3 are of this domain, and host 4 represents the other one. */
 #define FOREIGNER 4
 
+static struct policy *policy;
+static struct vi_rng rng;
+
 static struct vi_id id_of(unsigned n)
 {
     return (struct vi_id){{1, (uint8_t)n}};
@@ -101,8 +104,6 @@ static void check_copy(const uint8_t *data, size_t len)
 
 static const struct policy *idle_policy(void)
 {
-    static struct policy *policy;
-    static struct vi_rng rng;
     struct policy_config c;
 
     policy_config_init(&c);

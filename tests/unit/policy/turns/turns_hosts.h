@@ -92,6 +92,7 @@ static struct world {
     unsigned n_hosts, n_jobs, n_flying;
     struct host host[HOSTS_MOST];
     struct job job[JOBS_MOST];
+    struct turn_guest listed[GUESTS_MOST];
     struct datagram *flying;
     void (*overhear)(const struct datagram *d); /* or NULL */
 } w;
@@ -217,7 +218,6 @@ static inline bool hook_terms(void *arg, const struct vi_id *env, struct turn_te
 
 static inline unsigned hook_guests(void *arg, bool with_stopped, const struct turn_guest **out)
 {
-    static struct turn_guest all[GUESTS_MOST];
     const struct host *h = arg;
     unsigned n = 0;
 
@@ -225,19 +225,19 @@ static inline unsigned hook_guests(void *arg, bool with_stopped, const struct tu
         const struct node *x = h->guest[i];
 
         if (with_stopped || !x->is_stopped)
-            all[n++] = (struct turn_guest){.uuid = x->uuid,
-                                           .env = x->job->id,
-                                           .is_of_job = x->job->run_time_s,
-                                           .is_head = x->is_head,
-                                           .is_stopped = x->is_stopped,
-                                           .is_parked = x->is_parked,
-                                           .is_migrating = x->goes_to,
-                                           .is_movable = !x->job->is_pinned,
-                                           .is_new = w.now - x->started_at < 2 * PERIOD,
-                                           .vcpus = x->job->vcpus,
-                                           .kb = x->job->gib * GIB};
+            w.listed[n++] = (struct turn_guest){.uuid = x->uuid,
+                                                .env = x->job->id,
+                                                .is_of_job = x->job->run_time_s,
+                                                .is_head = x->is_head,
+                                                .is_stopped = x->is_stopped,
+                                                .is_parked = x->is_parked,
+                                                .is_migrating = x->goes_to,
+                                                .is_movable = !x->job->is_pinned,
+                                                .is_new = w.now - x->started_at < 2 * PERIOD,
+                                                .vcpus = x->job->vcpus,
+                                                .kb = x->job->gib * GIB};
     }
-    *out = all;
+    *out = w.listed;
     return n;
 }
 
@@ -396,7 +396,7 @@ static inline struct policy_guest describe(const struct node *x)
 
 static inline void evaluate(struct host *h)
 {
-    static struct policy_guest guests[GUESTS_MOST];
+    struct policy_guest guests[GUESTS_MOST];
     struct policy_snapshot s = {.cpus = CPUS,
                                 .speed = h->speed,
                                 .total_kb = h->gib * GIB,
