@@ -1,4 +1,5 @@
 /* Whole peers decide for jobs: which environment leaves, and when it returns. */
+#include <stdio.h>
 #include <string.h>
 
 #include "tests/sim/experiments/policy_run.h"
@@ -147,6 +148,39 @@ static void a_displaced_job_goes_on_without_a_cooldown(void **unused)
     assert_int_equal(run->w->env[1].moves, 0);
 }
 
+/* When the short job ends. It needs 60 s, and comes last to a home that is full for ten minutes. */
+static double short_job_ends_s(enum pw_system system, const char *more_of_it)
+{
+    struct words_error err;
+    char text[1000];
+
+    snprintf(text, sizeof text,
+             SITES("") "run 1600s\nplace\n"
+                       "environment first in home guests 2 vcpus 8 start 60s run-time 1h\n"
+                       "stage first work 4800\n"
+                       "environment next in home guests 2 vcpus 8 start 100s run-time 2h\n"
+                       "stage next work 4800\n"
+                       "environment short in home guests 2 vcpus 8 start 120s run-time 2m %s\n"
+                       "stage short work 480\n",
+             more_of_it);
+    assert_true(pw_parse(&scenario, text, strlen(text), &err));
+    run = policy_run(&scenario, system, 1);
+
+    double ended_s = (double)run->w->env[2].ended / VI_SEC;
+    tear_down(NULL);
+    return ended_s;
+}
+
+static void only_turns_let_a_short_job_pass_one_that_runs(void **unused)
+{
+    (void)unused;
+    assert_in_range(short_job_ends_s(PW_QUEUE_SITE, "anywhere"), 1320, 1340);
+    assert_in_range(short_job_ends_s(PW_QUEUE_ALL, "anywhere"), 180, 190);
+    assert_in_range(short_job_ends_s(PW_QUEUE_ALL, ""), 1320, 1340);
+    assert_in_range(short_job_ends_s(PW_QUEUE_SHORTEST, ""), 720, 740);
+    assert_in_range(short_job_ends_s(PW_TURNS, ""), 180, 190);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -161,6 +195,7 @@ int main(void)
         cmocka_unit_test_teardown(a_displaced_job_returns_to_a_full_home, tear_down),
         cmocka_unit_test_teardown(a_displaced_job_returns_over_a_slow_link, tear_down),
         cmocka_unit_test_teardown(a_displaced_job_goes_on_without_a_cooldown, tear_down),
+        cmocka_unit_test(only_turns_let_a_short_job_pass_one_that_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
