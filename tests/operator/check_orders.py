@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import namesakes
 import rightless
 import shift
+import turns
 from plan import PLAN, SEED, number
 from site_loss import lose_sites
 from stage import clock
@@ -20,10 +21,11 @@ Result = collections.namedtuple("Result", "given succeeded happened cpu failures
 COMMANDS = number("COMMANDS", 600)  # of each seed
 SITES = number("SITES", 1)  # losses of the home, after those
 NAMESAKES = number("NAMESAKES", 30)  # commands for guests of one name in both domains, between those two
-RIGHTLESS = number("RIGHTLESS", 40)  # commands of a host without `operate`, after the namesakes
+TURNS = number("TURNS", 3)  # mishaps while jobs take turns, after the namesakes
+RIGHTLESS = number("RIGHTLESS", 40)  # commands of a host without `operate`, after those jobs
 EVERY_KIND_FROM = 1800
 VARIABLES = """HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS SITES NAMESAKES
-               RIGHTLESS""".split()
+               TURNS RIGHTLESS""".split()
 
 
 def operate(world):
@@ -33,6 +35,8 @@ def operate(world):
         shift.work(world, math.inf, COMMANDS)
     if NAMESAKES:
         namesakes.play(world, NAMESAKES)
+    if TURNS:
+        turns.play(world, TURNS)
     if RIGHTLESS:
         rightless.play(world, RIGHTLESS)
     lose_sites(world, SITES)

@@ -7,7 +7,7 @@ EXCUSED = {
         "config print", "guest show", "guest file", "guest snapshots", "guest console", "guest screen", "env list",
         "env show", "env jobs", "env moves", "env snapshots", "env protection", "disk list", "disk show", "image list",
         "image show", "handover list", "operation list", "operation wait", "guest list",
-        "env replicas"],
+        "env replicas", "queue"],
     "The action `migrate` plays it as its other spelling.": ["guest migrate"],
     "It changes a host, its keys or its images, but no guest, disk or environment.": [
         "init", "join", "invite", "peer", "backup", "restore", "delegate", "cert renew", "authority rollover",

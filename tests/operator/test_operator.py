@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The operator knows every command, and its judges can say no. No lab is needed."""
+import collections
 import os
 import re
 import sys
@@ -17,6 +18,7 @@ from harness import main, test  # noqa: E402
 from lab import ROOT, run  # noqa: E402
 from mishaps import POLICIES  # noqa: E402
 from model import Bytes, Disk, Guest, State, outcomes, reconcile  # noqa: E402
+from turns import Job, Node, Scene  # noqa: E402
 
 PROGRAM = os.environ.get("VIOLIN") or f"{ROOT}/build/violin"
 
@@ -92,6 +94,27 @@ def each_operation_can_reconnect():
     """The commands that do are those with `--timeout`."""
     for command in "guest migrate", *refusals.OPERATIONS:
         assert "--timeout" in run(PROGRAM, *command.split(), "--help").stdout, command
+
+
+@test
+def jobs_must_take_turns():
+    """Each job has a node as large as a host on each that is named; `*` is a parked one."""
+    hosts = [collections.namedtuple("Host", "n name")(n, f"host{n}") for n in range(2)]
+
+    def faults(*states, **places):
+        jobs = [Job(name, max(1, len(place.split())), 4) for name, place in places.items()]
+        for job in jobs:
+            job.nodes = [Node(job.name, hosts[int(at[0])], "*" in at, True) for at in places[job.name].split()]
+            job.is_ordered = True
+        rows = {name: {"state": state} for name, state in zip(places, states)}
+        return [text for text, _ in Scene(jobs, rows, hosts, None).faults()]
+
+    assert not faults("running", "parked", "waiting", a="0 1", b="0* 1*", c="")
+    assert faults("running", "running", a="0", b="0") == ["a and b share the CPUs of host0"]
+    assert faults("running", "parked", a="0", b="1*") == ["b is parked while its CPUs are free"]
+    assert faults("running", "parked", a="0", b="0* 1") == ["only a part of b is parked"]
+    assert faults("running", "waiting", a="0", b="") == ["b waits while CPUs are free for it"]
+    assert faults("parked", a="0") == ["a is running, but in the queue it is parked"]
 
 
 @test

@@ -155,14 +155,14 @@ static double short_job_ends_s(enum pw_system system, const char *more_of_it)
     char text[1000];
 
     snprintf(text, sizeof text,
-             SITES("") "run 1600s\nplace\n"
-                       "environment first in home guests 2 vcpus 8 start 60s run-time 1h\n"
-                       "stage first work 4800\n"
-                       "environment next in home guests 2 vcpus 8 start 100s run-time 2h\n"
-                       "stage next work 4800\n"
-                       "environment short in home guests 2 vcpus 8 start 120s run-time 2m %s\n"
-                       "stage short work 480\n",
-             more_of_it);
+             "%srun 1600s\nplace\n"
+             "environment first in home guests 2 vcpus 8 start 60s run-time 1h\n"
+             "stage first work 4800\n"
+             "environment next in home guests 2 vcpus 8 start 100s run-time 2h\n"
+             "stage next work 4800\n"
+             "environment short in home guests 2 vcpus 8 start 120s run-time 2m %s\n"
+             "stage short work 480\n",
+             SITES(""), more_of_it);
     assert_true(pw_parse(&scenario, text, strlen(text), &err));
     run = policy_run(&scenario, system, 1);
 

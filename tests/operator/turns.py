@@ -1,0 +1,300 @@
+"""Jobs with a `run-time` want more CPUs than there are, while hosts fail and are drained. Half of that hits the
+representative. Once the hosts have had the time to notice a mishap, none of this may last:
+
+- Jobs that aren't parked want more CPUs than their host has.
+- A job is parked or waits while its CPUs are free, or only some of its nodes are parked.
+- `violin queue` differs from what the hypervisors show.
+
+The cores' own invariants are asked after each of their steps."""
+import collections
+import contextlib
+import random
+
+import checks
+import mishaps
+from command import Command
+from observe import env_of
+from plan import PLAN
+from scripts import SMALL
+from shift import start
+from site_loss import await_end
+from stage import UNREACHABLE, call, clock, wait_for
+
+WHO = "turns"
+LANES = 4  # each has one job at a time; the first one's are long
+LOOK_EVERY = 3  # seconds, as are these
+NOTICED_WITHIN = 40  # a lease, and the time for which a new representative listens
+WRONG_FOR = 30
+UNDER_WAY_FOR = 90  # a start or a migration
+UNDER_WAY = "starting", "migrating"
+
+Node = collections.namedtuple("Node", "name host is_parked is_busy")
+
+
+def cpus_of(host):
+    return PLAN.sizes[host.n][0]
+
+
+def nodes_on(host):
+    domains = [dict(word.split("=", 1) for word in text.split()) for text in host.sim("list").split(";") if text]
+    return [Node(domain["name"], host, domain["parked"] != "0", domain["cpu"] != "0") for domain in domains
+            if domain["state"] == "running" and domain["incoming"] == "0"]
+
+
+class Job:
+    def __init__(self, name, size, vcpus):
+        self.name, self.size, self.vcpus = name, size, vcpus
+        self.nodes, self.worked_s = [], 0
+        self.stopped_on = []  # the host of each node, while it waits for a start
+        self.is_ordered = False  # it should wait or have its turn, since no command is changing it
+
+    @property
+    def parked(self):
+        return [node for node in self.nodes if node.is_parked]
+
+
+class Scene:
+    """The jobs at one moment. `rows` is the queue, by name."""
+
+    def __init__(self, jobs, rows, home, drained):
+        self.jobs, self.rows, self.home, self.drained = jobs, rows, home, drained
+        self.users = collections.defaultdict(list)  # by host: the job of each node that isn't parked
+        for job in jobs:
+            for node in job.nodes:
+                self.users[node.host] += [job] * (not node.is_parked)
+
+    def free_cpus(self, host):
+        return cpus_of(host) - sum(job.vcpus for job in self.users[host])
+
+    def are_free(self, job, hosts):
+        return all(n * job.vcpus <= self.free_cpus(host) for host, n in collections.Counter(hosts).items())
+
+    def has_room(self, job):
+        if job.stopped_on:
+            return self.drained not in job.stopped_on and self.are_free(job, job.stopped_on)
+        seats = [max(0, self.free_cpus(host)) // job.vcpus for host in self.home if host is not self.drained]
+        return sum(seats) >= job.size
+
+    def faults_of(self, job):
+        row = self.rows.get(job.name, {"state": "missing"})
+        shown = "parked" if job.parked else "running" if job.nodes else "waiting"
+        is_split = len({node.host in self.home for node in job.nodes}) > 1  # Each domain decides for its part.
+        are_cpus_kept = any(other["state"] in UNDER_WAY for other in self.rows.values())
+
+        if row["state"] in UNDER_WAY:
+            yield f"{job.name} is {row['state']}", UNDER_WAY_FOR
+        if row["state"] in UNDER_WAY or is_split:
+            return
+        if row["state"] != shown:
+            yield f"{job.name} is {shown}, but in the queue it is {row['state']}", WRONG_FOR
+        if job.parked and job.parked != job.nodes:
+            yield f"only a part of {job.name} is parked", WRONG_FOR
+        if job.parked and self.are_free(job, [node.host for node in job.parked]):
+            yield f"{job.name} is parked while its CPUs are free", WRONG_FOR
+        if not job.nodes and not are_cpus_kept and self.has_room(job):
+            yield f"{job.name} waits while CPUs are free for it", WRONG_FOR
+
+    def faults(self):
+        """Pairs of what is wrong, and for how many seconds it may be."""
+        for host, users in list(self.users.items()):
+            if len(set(users)) > 1 and self.free_cpus(host) < 0:
+                yield f"{' and '.join(sorted({job.name for job in users}))} share the CPUs of {host.name}", WRONG_FOR
+        for job in self.jobs:
+            if job.is_ordered:
+                yield from self.faults_of(job)
+
+
+class Turns:
+    def __init__(self, world):
+        self.world, self.dice = world, random.Random(f"{world.seed} {WHO}")
+        self.jobs, self.removed, self.drained = [], set(), None
+        self.wrong_since, self.rows, self.representative = {}, {}, world.home[0]
+        self.drain_changed_at = 0
+
+    # ---- commands
+
+    def give(self, words, hosts=None):
+        host = self.dice.choice([host for host in hosts or self.world.home if host.proc] or self.world.home)
+        command = Command(host, words).end()
+        self.world.log(WHO, command)
+        self.world.note("commands for jobs")
+        assert not command.hung, f"it hangs: {command}"
+        return command
+
+    def must(self, words, hosts=None):
+        wait_for(words, lambda: self.give(words, hosts).ok, 300, 5)
+
+    def set_mode(self, mode):
+        for domain in self.world.home, self.world.away:
+            if domain:
+                self.must(f"mode --domain {mode}", domain)
+
+    # ---- the jobs' owners
+
+    def was_disturbed_since(self, moment):
+        return self.world.mishaps_since(moment - NOTICED_WITHIN) or self.drain_changed_at > moment or self.drained
+
+    def running_order(self, host, job):
+        return next((operation for operation in call(host.socket, "operation.list", {})
+                     if operation.get("subject") == job.name and operation["state"] == "running"), None)
+
+    def await_turn(self, job, words):
+        """Returns whether all nodes have come. One order in eight is cancelled if it has to wait."""
+        command = self.give(f"{words} --timeout 5")
+        gives_up_at = command.began + self.dice.choice([20] + [float("inf")] * 7)
+
+        job.is_ordered = True
+        while not self.world.ending.wait(LOOK_EVERY) and clock.monotonic() < gives_up_at:
+            with contextlib.suppress(*UNREACHABLE):
+                if not self.running_order(command.host, job):
+                    clock.sleep(LOOK_EVERY)
+                    has_come = len(job.nodes) == job.size
+                    assert has_come or self.was_disturbed_since(command.began), f"no turn has come of {command}"
+                    return has_come
+
+        job.is_ordered = False
+        wait_for(f"the order for {job.name} has ended", lambda: self.cancel(command.host, job), 300, 5)
+        return False
+
+    def cancel(self, host, job):
+        if operation := self.running_order(host, job):
+            self.give(f"operation cancel {operation['id']}", [host])
+        return not operation
+
+    def work(self, job, need_s):
+        job.stopped_on, job.worked_s = [], 0
+        while job.worked_s < need_s and job.nodes and not self.world.ending.wait(LOOK_EVERY):
+            pass
+        job.is_ordered = False
+
+    def start_again(self, job, need_s):
+        self.must(f"env stop {job.name} --force")
+        job.stopped_on = [host for host in self.world.home for guest in call(host.socket, "guests", {"off": 1})
+                          if env_of(guest["name"]) == job.name]
+        if len(job.stopped_on) == job.size and self.await_turn(job, f"env start {job.name}"):
+            self.work(job, need_s)
+
+    def remove(self, job):
+        def is_gone():
+            self.give(f"env remove {job.name} --force --yes")
+            return not any(env["name"] == job.name for host in self.world.home
+                           for env in call(host.socket, "env.list", {}))
+
+        job.is_ordered = False
+        wait_for(f"{job.name} is gone", is_gone, 300, 10)
+        self.jobs.remove(job)
+        self.removed.add(job.name)
+
+    def draw_job(self, name):
+        """It fits the home, and needs much of it."""
+        vcpus = max(map(cpus_of, self.world.home)) // self.dice.choice([1, 2])
+        seats = sum(cpus_of(host) // vcpus for host in self.world.home)
+        return Job(name, self.dice.randint(1, min(seats, 4)), vcpus)
+
+    def own_jobs(self, lane):
+        number = 0
+        while not self.world.ending.wait(self.dice.uniform(1, 20)):
+            self.jobs.append(job := self.draw_job(f"job{lane}n{(number := number + 1)}"))
+            need_s = self.dice.randrange(30, 120) * (1 if lane else 5)
+            run_time_s = int(need_s * self.dice.choice([0.5, 1, 2, 4]))
+            options = f"--guests {job.size} --vcpus {job.vcpus} {SMALL} --run-time {run_time_s}s"
+            options += " --allow away" * bool(self.world.away) * (self.dice.random() < 0.4)
+
+            if self.await_turn(job, f"env create {job.name} {options}"):
+                self.work(job, need_s)
+                if self.dice.random() < 0.4 and not self.world.ending.is_set():
+                    with contextlib.suppress(*UNREACHABLE):
+                        self.start_again(job, need_s)
+            self.remove(job)
+
+    # ---- looking
+
+    def look_at_nodes(self):
+        """Each node wants all its CPUs. Returns whether all hosts have answered."""
+        nodes, is_whole = [], True
+        for host in self.world.lab.hosts:
+            try:
+                nodes += nodes_on(host)
+            except UNREACHABLE:
+                is_whole = False
+
+        for job in list(self.jobs):
+            job.nodes = [node for node in nodes if env_of(node.name) == job.name]
+            job.worked_s += LOOK_EVERY * (not job.parked)
+            for node in job.nodes:
+                with contextlib.suppress(*UNREACHABLE):
+                    if not node.is_busy:
+                        node.host.sim(f"load {node.name} cpu={100 * job.vcpus}")
+        return is_whole
+
+    def look_at_queue(self):
+        before, self.rows = self.rows, {}
+        with contextlib.suppress(*UNREACHABLE):
+            queue = call(self.dice.choice(self.world.home).socket, "queue", {})
+            self.representative = self.world.hosts.get(queue.get("representative"), self.representative)
+            self.rows = {row["name"]: row for row in queue["jobs"]}
+
+        for name, row in self.rows.items():
+            if before.get(name, {}).get("state") != row["state"]:
+                self.world.log(WHO, f"{name} is {row['state']} in {row['domain']} {row.get('why', '')}")
+                self.world.note(f"a job is {row['state']}")
+
+    def watch(self):
+        while not self.world.ending.wait(LOOK_EVERY):
+            is_whole = self.look_at_nodes()
+            self.look_at_queue()
+
+            now = clock.monotonic()
+            is_calm = is_whole and not self.world.mishaps_since(now - NOTICED_WITHIN)
+            faults = dict(Scene(self.jobs, self.rows, self.world.home, self.drained).faults()) if is_calm else {}
+            self.wrong_since = {fault: self.wrong_since.get(fault, now) for fault in faults}
+            for fault, seconds in faults.items():
+                places = {job.name: [node.host.name + "*" * node.is_parked for node in job.nodes] for job in self.jobs}
+                assert now - self.wrong_since[fault] <= seconds, f"{fault}, for {seconds} s; * is parked: {places}"
+
+    # ---- mishaps
+
+    def drain(self, host):
+        """The rules hold while it is drained, too. Its nodes must leave if another host is as large."""
+        self.world.note("drain")
+        self.drained = host
+        self.must(f"drain {host.name} --within-domain")
+        self.world.ending.wait(2 * WRONG_FOR)
+        if any(other is not host and cpus_of(other) >= cpus_of(host) for other in self.world.home):
+            wait_for(f"the jobs have left {host.name}", lambda: not nodes_on(host))
+        self.must(f"undrain {host.name}")
+        self.drained, self.drain_changed_at = None, clock.monotonic()
+
+    def cause_mishaps(self, times):
+        """The first three are the loss of the representative, a drain, and any other."""
+        for turn in range(times):
+            if self.world.ending.wait(NOTICED_WITHIN + WRONG_FOR + 10):
+                return
+            host = self.representative if self.dice.random() < 0.5 else self.dice.choice(self.world.lab.hosts)
+            if turn % 3 == 1:
+                self.drain(host if host in self.world.home else self.representative)
+                continue
+
+            is_loss = turn % 3 == 0
+            kind = self.dice.choice((mishaps.PowerCut, mishaps.CutLink) if is_loss else mishaps.OUTAGES)
+            outage = kind(self.world, self.dice, self.representative if is_loss else host)
+            outage.is_long |= is_loss
+            outage.happen()
+        self.world.ending.wait(NOTICED_WITHIN + WRONG_FOR + 10)
+
+    def play(self, times):
+        self.set_mode("auto")
+        self.world.ending.clear()
+        threads = [start(self.world, self.own_jobs, lane) for lane in range(LANES)] + [start(self.world, self.watch)]
+        self.cause_mishaps(times)
+        self.world.ending.set()
+        await_end(threads)
+
+        self.set_mode("observe")
+        checks.check_leftovers(self.world, self.removed)
+
+
+def play(world, times):
+    """With so many mishaps."""
+    if not world.failures:
+        await_end([start(world, Turns(world).play, times)])
