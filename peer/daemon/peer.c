@@ -121,7 +121,7 @@ static void turn(struct daemon *d)
         handover_turn(d, now);
         sleep_turn(d, now);
         answers_load_turn(d, now);
-        envs_warn_of_absent(d, now, sleep_sleeps);
+        envs_warn_of_absent(d, now, remote_name_seen, sleep_sleeps);
         remote_turn(d, now);
         backups_turn(d, now);
         replicas_turn(d, now);

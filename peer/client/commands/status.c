@@ -140,12 +140,26 @@ int cli_guest_list(struct cli_client *c, struct args *a)
                                               {"memory_mib", "MEMORY", CLI_MIB | CLI_SPARE},
                                               {"addresses", "ADDRESSES", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
+    static const struct cli_field absent_fields[] = {{"name", "NAME", CLI_NAME},
+                                                     {"host", "LAST SEEN ON", CLI_TEXT},
+                                                     {"environment", "ENVIRONMENT", CLI_TEXT},
+                                                     {"last_state", "WAS", CLI_TEXT},
+                                                     {NULL, NULL, CLI_TEXT}};
     msgpack_object r;
     int err = cli_order(c, a, "guests.all", NULL, &r);
-    if (err || a->json)
+    if (err)
         return err;
-    cli_table(cli_get(&r, "guests"), fields, "no guests on the hosts that answer");
-    cli_print_lacking(&r, "its guests aren't shown");
+
+    if (!a->json) {
+        cli_table(cli_get(&r, "guests"), fields, "no guests on the hosts that answer");
+        if (cli_length(cli_get(&r, "absent_guests"))) {
+            putchar('\n');
+            cli_table(cli_get(&r, "absent_guests"), absent_fields, "");
+        }
+        cli_print_lacking(&r, "it isn't known what its guests do");
+    }
+    if (cli_is_true(&r, "incomplete"))
+        cli_falls_short("guests may be missing: not all hosts have told this one of theirs");
     return CLI_OK;
 }
 
@@ -172,7 +186,7 @@ static const struct cli_option guests_options[] = {
     CLI_FLAG(
         "all", 'a', all,
         "Show the guests of all hosts, stopped ones too, with host, state, size and addresses, and "
-        "name the hosts that don't answer."),
+        "name the hosts that don't answer, with the guests that they had."),
     CLI_FLAG("unmanaged", 0, unmanaged,
              "With `--json`, also list the guests that are in no environment. The table always has "
              "them."),

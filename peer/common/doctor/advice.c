@@ -61,6 +61,10 @@ static const struct advice all[] = {
      "Start the host and Violin on it. If it is gone for good, use the command that the warning "
      "names.",
      NULL},
+    {"partner", false, "Our guests in that domain may be down, and don't reach those here.",
+     "Ask that domain's operator. If they are gone for good, give them up with `violin env deny "
+     "ENV DOMAIN --lost`.",
+     NULL},
     {"crashed", true, "The guest doesn't run, or not for long.",
      "`violin history GUEST` shows its crashes, and `xl console` why the next one comes. Start or "
      "stop it with the command that the warning names.",
@@ -128,7 +132,8 @@ static const struct advice all[] = {
      "`violin history GUEST` keeps it.",
      NULL},
     {"rule", false, "Guests may run where the rule was meant to keep them from.",
-     "Start the rule's guests. If they are gone for good, use `violin env rule ENV --remove N`.",
+     "Start or migrate the rule's guests; `violin explain GUEST` says why one stays. To give the "
+     "rule up, use `violin env rule ENV --remove N`.",
      NULL},
     {"conflict", true, "One of the two guests isn't reached.",
      "End one of them if both are the same guest; else give one another `mac=`.", NULL},
@@ -144,6 +149,8 @@ static const struct advice all[] = {
      "`violin drain` says for each why it is still here.", NULL},
     {"placement", false, "Guests may migrate back and forth.",
      "Set the same `placement` on all hosts, and use `violin config reload` there.", NULL},
+    {"mode", false, "Some hosts resize and migrate guests, and others don't.",
+     "`violin mode --domain MODE` gives all hosts the same one.", NULL},
     {"sleep", false, "Guests may lack room, or the domain uses more energy than it needs.",
      "Switch a host that did not wake on by hand. `man violin-sleep` says what to check.", NULL},
     {"image", false, "Guests that need an image may not come here.",

@@ -242,6 +242,8 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_EXPOSED] = "unprotected",
                                                [WARN_ABSENT] = "absent",
                                                [WARN_AWAY] = "absent",
+                                               [WARN_PARTNER] = "partner",
+                                               [WARN_MODE] = "mode",
                                                [WARN_CRASHED] = "crashed",
                                                [WARN_OOM] = "oom",
                                                [WARN_GUARANTEE] = "guarantee",

@@ -121,8 +121,9 @@ enum warning {
     WARN_ATTACH,     /* a LAN can't be joined to its environment */
     WARN_LIMIT,      /* guests' frames are dropped, because they exceed a limit */
     WARN_DATAPATH,   /* the threads that carry guests' frames can't keep up */
-    WARN_DRAIN,      /* the time to empty this host is nearly over, or over */
+    WARN_DRAIN,      /* a drain is stuck, or its time is nearly over */
     WARN_PLACEMENT,  /* other members have another `placement` */
+    WARN_MODE,       /* this host has another mode than its domain */
     WARN_SLEEP,      /* a host did not wake, or this one did not go to sleep */
     WARN_IMAGE,      /* a host sends wrong data for images */
     WARN_DOM0,       /* dom0 has all memory, so no guest can come */
@@ -134,6 +135,7 @@ enum warning {
     WARN_EXPOSED,    /* a protected guest would not outlive this host */
     WARN_ABSENT,     /* protected guests are on an absent host, and aren't started elsewhere */
     WARN_AWAY,       /* an absent host may have guests that aren't protected */
+    WARN_PARTNER,    /* a host of another domain had our guests, and doesn't answer */
     WARN_CRASHED,    /* a guest is down after a crash, or crashes again and again */
     WARN_OOM,        /* a guest's kernel has killed a process for lack of memory */
     WARN_GUARANTEE,  /* a guest lacks the memory or the weight that its operator gave it */
@@ -148,7 +150,7 @@ enum warning {
     WARN_RECOVERY,   /* recovered guests are kept apart from their originals */
     WARN_EDIT,       /* a guest was started without its edit, because libxl has refused that */
     WARN_LOST,       /* an edit and `xl` have changed a guest, and one of the changes is lost */
-    WARN_RULE,       /* a rule has no effect, because its guests are gone */
+    WARN_RULE,       /* a rule is broken, or has no effect */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */
     WARN_RESTART,    /* changed settings wait for a restart */
     WARNINGS

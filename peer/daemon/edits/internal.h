@@ -85,6 +85,7 @@ struct edits {
     /* rules.c */
     LIST_HEAD(, rule_watch) rule_watches;
     vi_time next_rule_look;
+    vi_time broken_since; /* since when a guest here breaks a rule; 0: none does */
 };
 
 /* drafts.c */

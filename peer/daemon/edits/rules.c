@@ -1,5 +1,5 @@
-/* Lets rules follow a guest that `xl` has started with a new UUID, and warns of rules that cover
- * nobody.
+/* Lets rules follow a guest that `xl` has started with a new UUID, and warns of rules that stay
+ * broken or cover nobody.
  *
  * A rule knows a guest by a hash of its UUID. So the hosts that have signed a rule or have one of
  * its guests store the guests' names. While such a guest runs nowhere, they ask all hosts. If it is
@@ -17,7 +17,8 @@
 #define LOOK_EVERY (2 * VI_SEC)
 #define ASK_SOON   (10 * VI_SEC) /* after a change; then twice as long each time */
 #define ASK_LATEST (5 * VI_MIN)
-#define WARN_AFTER VI_MIN /* `xl` may be starting the guest again */
+#define WARN_AFTER VI_MIN       /* `xl` may be starting the guest again */
+#define MEND_TIME  (2 * VI_MIN) /* in which the policy may mend a rule */
 
 struct rule_watch {
     LIST_ENTRY(rule_watch) link;
@@ -239,9 +240,27 @@ static bool is_watched(struct daemon *d, const struct env *e)
     return e && e->n_rules && !e->removed && abroad_is_ours(d, e);
 }
 
+/* Only the hosts warn whose guests break it. */
+static const char *broken_rule(struct daemon *d, vi_time now, char out[WARNING_TEXT])
+{
+    char rule[POLICY_RULE_TEXT];
+
+    out[0] = '\0';
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        for (const struct policy_rule *r = e->rule; r < e->rule + e->n_rules && !out[0]; r++)
+            if (is_watched(d, e) && places_rules_broken(d, e, r))
+                snprintf(out, WARNING_TEXT,
+                         "a guest of %s on this host breaks %s: see `violin env rule %s`",
+                         e->def.name, policy_rule_text(r, rule), e->def.name);
+
+    if (!out[0] || !d->edits->broken_since)
+        d->edits->broken_since = out[0] ? now : 0;
+    return out[0] && now - d->edits->broken_since >= MEND_TIME ? out : NULL;
+}
+
 void edits_rules_turn(struct daemon *d, vi_time now)
 {
-    const char *lapse = NULL;
+    char broken[WARNING_TEXT];
     struct rule_watch *w, *next;
     if (now < d->edits->next_rule_look || !host_recovered(d) || host_polls_wait(d))
         return;
@@ -251,6 +270,7 @@ void edits_rules_turn(struct daemon *d, vi_time now)
         if (is_watched(d, e) && (w = watch_of(d, e)))
             look_at(d, now, e, w);
 
+    const char *lapse = broken_rule(d, now, broken);
     for (w = LIST_FIRST(&d->edits->rule_watches); w; w = next) {
         next = LIST_NEXT(w, link);
         if (is_watched(d, envs_by_id(d, &w->env))) {

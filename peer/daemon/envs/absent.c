@@ -205,6 +205,9 @@ struct missed {
     const struct env *env; /* NULL: nobody is missed */
     struct absent_host first;
     bool more;
+    envs_guest_namer *name;
+    struct vi_id named; /* the latest host whose guests are in `names` */
+    char names[72];
 };
 
 /* Of protected guests, protect/ knows better where they are. */
@@ -219,12 +222,16 @@ static void miss(void *arg, const struct absent_host *h, const struct env *e)
         m->first = *h;
     }
     m->more |= !vi_id_equal(&h->id, &m->first.id);
+
+    if (!vi_id_equal(&h->id, &m->named))
+        m->name(m->d, &h->id, m->names, sizeof m->names);
+    m->named = h->id;
 }
 
-void envs_warn_of_absent(struct daemon *d, vi_time now,
+void envs_warn_of_absent(struct daemon *d, vi_time now, envs_guest_namer *name,
                          bool (*sleeps)(const struct daemon *d, const struct vi_id *host))
 {
-    struct missed m = {.d = d, .sleeps = sleeps};
+    struct missed m = {.d = d, .name = name, .sleeps = sleeps};
     char id[VI_ID_TEXT];
     if (now < d->envs->next_absent)
         return;
@@ -239,8 +246,9 @@ void envs_warn_of_absent(struct daemon *d, vi_time now,
     }
 
     daemon_warn(d, WARN_AWAY,
-                "%s%s is absent, and guests of %s may be down with it: `systemctl start violin` "
-                "there, or `violin revoke %.8s` if it is gone for good",
+                "%s%s is absent, and guests of %s may be down with it%s%s%s: `systemctl start "
+                "violin` there, or `violin revoke %.8s` if it is gone for good",
                 m.first.name, m.more ? ", like others," : "", m.env->def.name,
+                m.names[0] ? " (" : "", m.names, m.names[0] ? ")" : "",
                 vi_id_format(&m.first.id, id));
 }

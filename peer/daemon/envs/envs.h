@@ -284,8 +284,12 @@ bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t ca
 #define ENV_ANY_NODE UINT32_MAX
 bool envs_find_absent_node(struct daemon *d, const struct env *e, const struct env_nodes *found,
                            unsigned *number, struct vi_id *host);
+/* Adds the guests that ran on a host to a list of names. */
+typedef void envs_guest_namer(struct daemon *d, const struct vi_id *host, char *names, size_t cap);
+/* Tells the members which environments this host takes part in, although they know. */
+void envs_repeat_list(struct daemon *d);
 /* Warns of an absent host that may have guests which no other host starts. */
-void envs_warn_of_absent(struct daemon *d, vi_time now,
+void envs_warn_of_absent(struct daemon *d, vi_time now, envs_guest_namer *name,
                          bool (*sleeps)(const struct daemon *d, const struct vi_id *host));
 
 /* ---- a new list of guests: see struct host_hooks ---- */

@@ -411,6 +411,12 @@ void envs_publish_turn(struct daemon *d)
         envs_publish(d);
 }
 
+void envs_repeat_list(struct daemon *d)
+{
+    d->envs->published[0].told = false;
+    d->envs->has_news = true;
+}
+
 void envs_publish(struct daemon *d)
 {
     d->envs->has_news = false;

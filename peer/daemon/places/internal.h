@@ -48,7 +48,4 @@ struct places {
 int places_hosts_ask_hosts(struct daemon *d, const struct vi_id *hosts, unsigned n,
                            void (*done)(struct places_hosts *v), const void *arg, size_t size);
 
-/* rules.c: does a guest on this host break the rule? */
-bool places_rules_broken(struct daemon *d, const struct env *e, const struct policy_rule *rule);
-
 #endif

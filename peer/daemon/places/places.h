@@ -28,6 +28,8 @@ bool places_rules_pinned(struct daemon *d, const struct env *e, const struct vi_
 bool places_rules_placed(struct daemon *d, const struct env *e, const uint8_t tag[POLICY_RULE_TAG]);
 void places_keep_guest_name(struct daemon *d, const struct vi_id *guest, const char *name);
 
+/* Does a guest on this host break the rule? */
+bool places_rules_broken(struct daemon *d, const struct env *e, const struct policy_rule *rule);
 /* The rules as the cores want them. A result is valid until the same function is called again. */
 /* The rules of one environment and the places of its guests; NULL if it has no rules. */
 const struct policy_rules *places_rules_of(void *arg, const struct vi_id *env);

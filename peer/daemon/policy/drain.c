@@ -147,6 +147,11 @@ static void add_off(struct daemon *d, struct drainword *w)
     }
 }
 
+static bool is_stuck(const struct daemon *d)
+{
+    return daemon_now() - d->orders->left_at > STUCK_FOR;
+}
+
 static void fill(struct daemon *d, struct drainword *w)
 {
     char rule[POLICY_RULE_TEXT];
@@ -172,7 +177,7 @@ static void fill(struct daemon *d, struct drainword *w)
     add_standby_copies(d, w);
     w->drained = host_drained(d);
     w->ruled_out = ruled_out && ruled_out == w->guests;
-    w->stuck = w->draining && !w->drained && daemon_now() - d->orders->left_at > STUCK_FOR;
+    w->stuck = w->draining && !w->drained && is_stuck(d);
 }
 
 /* ---- until the deadline ---- */
@@ -215,14 +220,21 @@ static void warn(struct daemon *d, unsigned here)
             near = (d->orders->drain_until - d->orders->drain_since) / 5;
     char list[150] = "";
     near = d->orders->drain_since && near < NEAR_MOST ? near : NEAR_MOST;
-    if (!here || d->orders->drain_until <= NO_DEADLINE || left > near) {
+
+    bool is_late = d->orders->drain_until > NO_DEADLINE && left <= near;
+    if (!here || !(is_late || is_stuck(d))) {
         daemon_warn(d, WARN_DRAIN, NULL);
         return;
     }
     fill(d, &w);
     for (unsigned i = 0; i < w.n && i < 2; i++)
         add_staying(list, sizeof list, w.guest[i].name, w.guest[i].why);
-    if (left > 0)
+    if (!is_late)
+        daemon_warn(d, WARN_DRAIN,
+                    "the drain of this host is stuck, and %u guest(s) are still here: %s; "
+                    "`violin drain` shows all",
+                    here, list);
+    else if (left > 0)
         daemon_warn(d, WARN_DRAIN,
                     "this host should be empty in %lld min, and %u guest(s) are still here: %s; "
                     "`violin drain` shows all",

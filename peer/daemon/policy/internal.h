@@ -80,7 +80,8 @@ struct operator_orders {
     struct errand errands[ERRANDS];
     bool said_empty; /* an event has said that the host can be switched off */
     vi_time placement_again;
-    vi_time lacking_since; /* guarantees.c; 0: every guest has what is its own */
+    vi_time mode_differs_since; /* from the domain's; 0: it doesn't */
+    vi_time lacking_since;      /* guarantees.c; 0: every guest has what is its own */
 
     bool reported; /* reports.c: an urgent one has come */
     vi_time reports_after;

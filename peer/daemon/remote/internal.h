@@ -7,6 +7,7 @@
 #include "peer/daemon/core/rpc_request.h"
 #include "peer/daemon/remote/outcomes.h"
 #include "peer/daemon/remote/remote.h"
+#include "peer/daemon/remote/seen/seen.h"
 #include "peer/daemon/remote/wire.h"
 
 /* A disk of a guest that a host of another domain removes. */
@@ -25,6 +26,7 @@ struct remote {
     uint64_t mode_version; /* of the domain's mode that is in force */
     vi_time next_sweep;
     struct outcomes outcomes;
+    struct seen seen;
     struct left_disk left[4 * HV_DISKS_MAX]; /* a ring */
     unsigned next_left;
     /* A ring of members that have asked something although the gossip holds them for dead. */

@@ -53,6 +53,7 @@ void remote_turn(struct daemon *d, vi_time now)
     remote_follow_turn(d);
     remote_calls_turn(d, now);
     remote_tunnels_turn(d, now);
+    seen_turn(d, now);
     if (now < d->remote->next_sweep)
         return;
 

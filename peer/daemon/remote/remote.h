@@ -56,6 +56,9 @@ void roster_write(struct vi_writer *w, const struct roster *r);
 void remote_do_guests_all(struct daemon *d, struct rpc_call *call);
 void remote_do_locate(struct daemon *d, struct rpc_call *call);
 
+/* seen/seen.c */
+envs_guest_namer remote_name_seen;
+
 /* roster_jobs.c */
 provision_surveyor remote_survey_for_job;
 

@@ -40,7 +40,7 @@ void roster_add_abroad(struct roster *r)
 
     for (unsigned pos = 0; abroad_next(d, e, &pos, &h);)
         (void)add(r, &h.id, h.domain, federation_find(d, h.domain) ? ROSTER_SILENT : ROSTER_ABSENT);
-    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++)
+    for (unsigned i = 0; i < FEDERATION_DOMAINS && !r->question.is_routine; i++)
         if (abroad_may_be_in(d, e, federation_domain_at(d, i)))
             add_domain(r, federation_domain_at(d, i));
 }

@@ -141,7 +141,11 @@ void roster_write(struct vi_writer *w, const struct roster *r)
 
 static void answer(struct roster *r)
 {
-    roster_write(rpc_begin_map(r->call), r);
+    struct vi_writer *w = rpc_begin_map(r->call);
+
+    roster_write(w, r);
+    if (!r->question.name[0])
+        seen_write(w, r);
     rpc_end(r->call);
 }
 
@@ -315,7 +319,8 @@ static bool ask_members(struct roster r)
         return false;
 
     roster_add_host(&r, &d->me.id, ROSTER_SILENT);
-    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
+    bool asks_members = !q->is_routine || !gossip_is_large(d->gossip);
+    for (size_t pos = 0; asks_members && gossip_member_next(d->gossip, &pos, &m);)
         if (is_wanted(d, e, &m))
             roster_add_host(&r, &m.id, may_answer(d, &m) ? ROSTER_SILENT : ROSTER_ABSENT);
     (void)envs_absent(d, add_forgotten, &r);

@@ -22,6 +22,7 @@ struct roster_question {
     bool remembered;  /* the asker also wants guests that are off and left to `xl` */
     bool trails;      /* and those that have left, and the epochs of all: see roster.h */
     bool seeks_names; /* not sent: the asker looks names up in the result, as if it had given one */
+    bool is_routine;  /* not sent: no representative is asked, and no member of a large domain */
     char home[ROSTER_NAME]; /* not sent: the domain whose name it is; "": the asker's */
 };
 

@@ -17,10 +17,11 @@ const isUnlisted = (roster, g) => !roster || roster.missing.some((m) => m.host =
 
 const withoutFigures = ({ name, uuid, host, domain, environment }) => ({ name, uuid, host, domain, environment, old: true });
 
-// The guests of a host that has fallen silent stay on the page.
+// The guests of a silent host stay on the page. The peer remembers them, but the page may have seen newer ones.
 function lastSeen(roster, rows) {
   const told = new Set(rows.map((g) => g.uuid));
-  return listed.filter((g) => !told.has(g.uuid) && isUnlisted(roster, g)).map(withoutFigures);
+  const known = [...listed.filter((g) => isUnlisted(roster, g)), ...(roster?.absent_guests ?? [])];
+  return [...new Map(known.map((g) => [g.uuid, g])).values()].filter((g) => !told.has(g.uuid)).map(withoutFigures);
 }
 
 // A host forgets most guests of `xl` at a power cut. They are compared by name, since `xl` usually gives them a new UUID.
@@ -28,7 +29,9 @@ function stillAwaited({ at, status, roster }, rows) {
   const hasRestarted = status.uptime_s < at - listedAt;
   const wasAway = (g) => isUnlisted(roster, g) || (hasRestarted && g.host === status.host);
   const there = new Set(rows.filter((g) => !isLeftToXl(g)).map((g) => g.name));
-  return [...awaited, ...listed.filter((g) => g.state === "running" && wasAway(g))].filter((g) => !there.has(g.name));
+  const ran = [...awaited, ...listed.filter((g) => g.state === "running" && wasAway(g)),
+    ...(roster?.absent_guests ?? []).filter((g) => g.last_state === "running")];
+  return [...new Map(ran.map((g) => [g.uuid, g])).values()].filter((g) => !there.has(g.name));
 }
 
 // A guest keeps its key when it migrates. If several hosts have it, the others' keys name their host.

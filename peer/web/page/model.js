@@ -150,7 +150,7 @@ function environmentsOf(answer, guests) {
   for (const e of answer.environments ?? []) if (!e.removed) found.set(e.name, { name: e.name, guests: 0, memory: 0 });
   for (const g of guests) {
     const e = found.get(g.environment);
-    if (!e || g.old) continue;
+    if (!e) continue;
     e.guests++;
     if (!g.at_start) e.memory += g.memory_mib ?? 0;
   }
@@ -182,13 +182,19 @@ function protectionOf(answer)
 // ---- what needs attention ----
 
 // Each host warns of these, and the page says them once by itself.
-const SAID_ONCE = / did not wake: | is absent, and guests of .* may be down with it/;
+const SAID_ONCE = / did not wake: | is absent, and guests of .* may be down with it|, and our guests in that domain may be down/;
 
-function ofHosts(hosts, add) {
+function lastSeenOn(place, guests) {
+  const its = guests.filter((g) => g.old && (g.host === place || g.domain === place)).map((g) => g.name);
+  return its.length ? `Last seen there: ${names(its, 8)}.` : "";
+}
+
+function ofHosts(hosts, guests, add) {
   for (const h of hosts) {
     const accused = h.accuser && `${h.accuser} was the first to get no answer from it.`;
     const why = `\`violin members --why ${h.name}\``;
-    const had = h.environments.length ? `It took part in ${names(h.environments)}. If it is gone for good, use \`violin revoke ${h.id.slice(0, 8)}\`.` : "";
+    const tookPart = h.environments.length && `It took part in ${names(h.environments)}. If it is gone for good, use \`violin revoke ${h.id.slice(0, 8)}\`.`;
+    const had = [lastSeenOn(h.name, guests), tookPart].filter(Boolean).join(" ");
     if (h.state === "dead") add("bad", h.name, "can't be reached. Its guests may still run there.", why, [accused, had].filter(Boolean).join(" "));
     if (h.state === "left") add("warn", h.name, "is absent. Guests that it still has may be down with it.", `\`systemctl start violin\` on ${h.name}`, had);
     if (h.state === "suspect") add("warn", h.name, "doesn't answer other hosts at the moment.", why, accused);
@@ -231,12 +237,13 @@ function ofLost(hosts, lost, add) {
 }
 
 // Members that aren't alive or have told nothing have a note already. A silent partner's hosts need none of their own.
-function ofUnlisted(answer, hosts, add) {
+function ofUnlisted(answer, hosts, guests, add) {
   const missing = answer.roster?.missing ?? [];
   const isNoted = (name) => answer.guests?.silent.includes(name) || hosts.some((h) => h.name === name && !h.alive);
   const isOfSilentPartner = (m) => m.host !== m.domain && missing.some((other) => other.host === m.domain);
   const needsNote = (m) => (m.domain ? !isOfSilentPartner(m) : m.why !== "is absent" && !isNoted(m.host));
-  for (const m of missing.filter(needsNote)) add("warn", m.host, `${m.why}, so its guests are not known.`, "`violin guests --all`");
+  for (const m of missing.filter(needsNote))
+    add("warn", m.host, `${m.why}, so its guests are not known.`, "`violin guests --all`", lastSeenOn(m.host, guests));
 }
 
 function ofTakeovers(over, hosts, add) {
@@ -264,11 +271,11 @@ function attention(answer, hosts, guests, lost, moves, over) {
   const add = (level, subject, text, command, detail) => found.push({ key: `${level}\n${subject}\n${text}\n${command}\n${detail}`, level, subject, text, command, detail });
   for (const m of moves)
     if (m.undecided) add("bad", m.guest, `is suspended between ${m.from} and ${m.to}, and waits for your decision.`, `\`violin handover list\` on ${m.from}`, m.why);
-  ofHosts(hosts, add);
+  ofHosts(hosts, guests, add);
   ofGuests(guests, add);
   ofLost(hosts, lost, add);
   ofDrains(hosts, guests, add);
-  ofUnlisted(answer, hosts, add);
+  ofUnlisted(answer, hosts, guests, add);
   ofTakeovers(over, hosts, add);
   ofProtection(answer.protection?.environments ?? [], add);
   const suggest = hosts.filter((h) => h.news?.suggestions);
