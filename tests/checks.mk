@@ -67,7 +67,7 @@ check-web: need-web
 	$(Q)tests/web/promtool.sh $(BUILD)/web/tools
 	$(Q)$(MAKE) faults
 	$(Q)PATH="$$PATH:$(abspath $(BUILD))/web/tools/usr/bin" VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 \
-	    $(RUN) --show --timeout 900 --jobs 2 web $(patsubst %,"$(PYTHON) tests/web/check_%.py",live guests page move)
+	    $(RUN) --show --timeout 900 --jobs 2 web $(patsubst %,"$(PYTHON) tests/web/check_%.py",live guests page move alerts)
 
 # Traffic takes the network of `advertise`, falls back, and returns.
 .PHONY: check-second-network

@@ -10,7 +10,8 @@
 #include "peer/base/text.h"
 #include "peer/client/cli/command.h"
 
-#define MIB 1048576.0
+#define MIB  1048576.0
+#define HOUR 3600.0
 
 /* ---- the format ---- */
 
@@ -78,6 +79,11 @@ struct figure {
     double unit;
 };
 
+static const char *type_of(const struct figure *f)
+{
+    return strstr(f->name, "_total") ? "counter" : "gauge";
+}
+
 static void write_pool(FILE *out, const msgpack_object *status)
 {
     static const struct figure all[] = {
@@ -132,12 +138,12 @@ static bool is_silent_member(const msgpack_object *row)
            cli_text_is(row, "state", "left");
 }
 
-/* Writes n gauges, each for those rows that have its field. */
+/* Writes n metrics, each for those rows that have its field. */
 static void write_figures(FILE *out, const msgpack_object *rows, const struct figure *figures,
                           size_t n, const char *const *labels)
 {
     for (const struct figure *f = figures; f < figures + n; f++) {
-        head(out, f->name, "gauge", f->help);
+        head(out, f->name, type_of(f), f->help);
         for (const msgpack_object *row = NULL; cli_each(rows, &row);) {
             if (!cli_get(row, f->key) || is_silent_member(row))
                 continue;
@@ -240,7 +246,7 @@ static bool write_details(FILE *out, const struct guest *all, unsigned n,
         return false;
 
     for (const struct figure *f = of_details; f < of_details + ARRAY_SIZE(of_details); f++) {
-        head(out, f->name, strstr(f->name, "_total") ? "counter" : "gauge", f->help);
+        head(out, f->name, type_of(f), f->help);
         for (unsigned i = 0; i < n; i++) {
             const struct guest *of = bsearch(&all[i], details, n_details, sizeof *of, by_uuid);
             if (!of || !cli_get(of->guest, f->key))
@@ -281,6 +287,90 @@ static bool write_guests(FILE *out, const msgpack_object *hosts, const msgpack_o
     bool good = !details || write_details(out, all, n, cli_get(details, "hosts"));
     free(all);
     return good;
+}
+
+/* ---- guests that are abroad or absent, and partners ---- */
+
+static void write_away(FILE *out, const char *metric, const msgpack_object *guest, bool runs)
+{
+    guest_labels(out, metric, &(struct guest){.guest = guest});
+    label(out, ",", "host", guest, "host");
+    label(out, ",", "domain", guest, "domain");
+    sample(out, runs);
+}
+
+static void write_roster(FILE *out, const msgpack_object *roster)
+{
+    head(out, "violin_guest_abroad", "gauge", "Whether our guest in another domain runs.");
+    for (const msgpack_object *g = NULL; cli_each(cli_get(roster, "guests"), &g);)
+        if (cli_get(g, "domain"))
+            write_away(out, "violin_guest_abroad", g, cli_text_is(g, "state", "running"));
+
+    head(out, "violin_guest_absent", "gauge", "Whether the guest ran when its host fell silent.");
+    for (const msgpack_object *g = NULL; cli_each(cli_get(roster, "absent_guests"), &g);)
+        write_away(out, "violin_guest_absent", g, cli_text_is(g, "last_state", "running"));
+}
+
+/* Adds a field of that domain's visitors up, or counts them if it is NULL. */
+static double of_visitors(const msgpack_object *roster, const msgpack_object *partner,
+                          const char *key)
+{
+    char domain[80];
+    double sum = 0;
+
+    cli_get_text(partner, "domain", domain, sizeof domain);
+    for (const msgpack_object *g = NULL; cli_each(cli_get(roster, "guests"), &g);)
+        if (cli_text_is(g, "home_domain", domain) && !cli_is_true(g, "at_start") &&
+            !cli_text_is(g, "state", "arriving"))
+            sum += key ? cli_get_number(g, key, 0) : 1;
+    return sum;
+}
+
+static void write_partners(FILE *out, const msgpack_object *partners, const msgpack_object *roster)
+{
+    static const char *const labels[] = {"domain", "domain", NULL};
+    static const struct figure limits[] = {
+        {"violin_partner_limit_guests", "Guests that the partner may run here.", "limit_guests", 1},
+        {"violin_partner_limit_memory_bytes", "Memory that they may have.", "limit_memory_mib",
+         MIB},
+        {"violin_partner_limit_cpu_cores", "CPU that they may have.", "limit_cpu_pct", 0.01}};
+    static const struct figure used[] = {
+        {"violin_partner_visitors", "Guests that the partner runs here.", NULL, 1},
+        {"violin_partner_visitors_memory_bytes", "Memory that they have.", "memory_mib", MIB}};
+
+    head(out, "violin_partner_up", "gauge", "Whether the partner was heard of lately.");
+    for (const msgpack_object *p = NULL; cli_each(partners, &p);) {
+        label(out, "violin_partner_up{", "domain", p, "domain");
+        sample(out, cli_text_is(p, "state", "federated"));
+    }
+    write_figures(out, partners, limits, ARRAY_SIZE(limits), labels);
+
+    for (const struct figure *f = used; f < used + ARRAY_SIZE(used); f++) {
+        head(out, f->name, "gauge", f->help);
+        for (const msgpack_object *p = NULL; roster && cli_each(partners, &p);) {
+            fputs(f->name, out);
+            label(out, "{", "domain", p, "domain");
+            sample(out, of_visitors(roster, p, f->key) * f->unit);
+        }
+    }
+}
+
+/* A sum that lacks a host would look like a counter's reset. */
+static void write_usage(FILE *out, const msgpack_object *usage)
+{
+    static const char *const labels[] = {"environment", "environment", "id",   "id",
+                                         "owner",       "owner",       "home", "home",
+                                         "domain",      "domain",      NULL};
+    static const struct figure all[] = {
+        {"violin_usage_cpu_seconds_total", "CPU that the environment has used today.", "cpu_hours",
+         HOUR},
+        {"violin_usage_memory_byte_seconds_total", "Memory that it has had today.",
+         "memory_gib_hours", 1024 * MIB * HOUR},
+        {"violin_usage_disk_byte_seconds_total", "Disks that it has had today.", "disk_gib_hours",
+         1024 * MIB * HOUR}};
+    bool is_whole = !cli_length(cli_get(usage, "missing"));
+
+    write_figures(out, is_whole ? cli_get(usage, "usage") : NULL, all, ARRAY_SIZE(all), labels);
 }
 
 /* ---- protection ---- */
@@ -469,6 +559,11 @@ bool metrics_write(FILE *out, const struct metrics_of *m, const struct metrics_c
         write_members(out, m->members);
     if (m->guests && !write_guests(out, cli_get(m->guests, "hosts"), m->details))
         return false;
+    if (m->status) {
+        write_roster(out, m->roster);
+        write_partners(out, cli_get(m->domains, "domains"), m->roster);
+        write_usage(out, m->usage);
+    }
     if (m->protection && cli_length(cli_get(m->protection, "environments")))
         write_protection(out, m->protection);
     if (m->queue && cli_length(cli_get(m->queue, "jobs")))

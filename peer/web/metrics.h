@@ -12,6 +12,7 @@
 /* The answers of the methods of these names. NULL: there is none. */
 struct metrics_of {
     const msgpack_object *status, *members, *guests, *news, *protection, *queue, *details;
+    const msgpack_object *roster /* `guests.all` */, *domains, *usage;
 };
 
 /* Counts migrations. A host tells each again and again, so their numbers say which are new. */

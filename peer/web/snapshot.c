@@ -25,8 +25,8 @@ struct text {
 struct snapshot {
     const char *socket;
     struct metrics_counts counts;
-    double day_at;            /* when the whole day was asked for; 0: never */
-    msgpack_unpacked details; /* the answer of that time, for the metrics */
+    double day_at;                   /* when the whole day was asked for; 0: never */
+    msgpack_unpacked details, usage; /* the answers of that time, for the metrics */
 
     pthread_mutex_t lock; /* for what follows */
     pthread_cond_t wanted, made;
@@ -54,12 +54,14 @@ enum question {
     NEWS,
     PROTECTION,
     QUEUE,
-    DETAILS, /* the last, since it isn't asked each time */
+    DOMAINS,
+    DETAILS, /* from here on, they aren't asked each time */
+    USAGE,
     QUESTIONS
 };
 static const char *const methods[QUESTIONS] = {
-    "status",     "members",     "absent",     "env.list", "domain.guests",
-    "guests.all", "domain.news", "protection", "queue",    "domain.details"};
+    "status",      "members",    "absent", "env.list", "domain.guests",  "guests.all",
+    "domain.news", "protection", "queue",  "domains",  "domain.details", "usage"};
 
 struct round {
     struct cli_client client[QUESTIONS]; /* each keeps its answer */
@@ -84,9 +86,14 @@ static const char *reason(const struct cli_client *c)
 static void ask_all(struct snapshot *s, struct round *r)
 {
     double now = seconds(CLOCK_MONOTONIC);
+    time_t wall = time(NULL);
+    char today[16];
+
+    strftime(today, sizeof today, "%F", gmtime_r(&wall, &(struct tm){0}));
     r->whole_day = s->day_at == 0 || now - s->day_at > WHOLE_DAY;
     const struct cli_param *params[QUESTIONS] = {
         [GUESTS] = CLI_PARAMS(P_NUMBER("unmanaged", 1)),
+        [USAGE] = CLI_PARAM("since", today),
         [NEWS] = CLI_PARAMS(P_NUMBER("since_s", r->whole_day ? DAY : LATELY))};
     unsigned n = r->whole_day ? QUESTIONS : DETAILS;
 
@@ -178,15 +185,15 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
     static const char *const of_envs[] = {"id", "name", "home", "shares", "removed", NULL};
     static const char *const *const only[QUESTIONS] = {
         [STATUS] = of_status, [MEMBERS] = of_members, [ENVIRONMENTS] = of_envs};
-    static const char *const names[QUESTIONS] = {"status", "members", "absent", "environments",
-                                                 "guests", "roster",  "news",   "protection",
-                                                 "queue",  "details"};
+    static const char *const names[QUESTIONS] = {
+        "status", "members", "absent",     "environments", "guests",
+        "roster", "news",    "protection", "queue",        [DETAILS] = "details"};
     fprintf(out, "{\"at\":%.3f,\"day\":%.3f", seconds(CLOCK_REALTIME), r->day_at);
     if (r->why)
         fprintf(out, ",\"error\":\"%s\"", r->why);
     for (unsigned i = 0; i < QUESTIONS; i++) {
         const msgpack_object *v = result(r, i);
-        if (!v || !belongs(i, part))
+        if (!v || !names[i] || !belongs(i, part))
             continue;
         fprintf(out, ",\"%s\":", names[i]);
         if (only[i])
@@ -206,7 +213,10 @@ static struct text write_part(const struct snapshot *s, const struct round *r,
                                  result(r, NEWS),
                                  result(r, PROTECTION),
                                  result(r, QUEUE),
-                                 s->details.zone ? &s->details.data : NULL};
+                                 s->details.zone ? &s->details.data : NULL,
+                                 result(r, ROSTER),
+                                 result(r, DOMAINS),
+                                 s->usage.zone ? &s->usage.data : NULL};
     struct text t = {.p = NULL};
     FILE *out = open_memstream(&t.p, &t.len);
     bool good = out != NULL;
@@ -222,19 +232,19 @@ static struct text write_part(const struct snapshot *s, const struct round *r,
 }
 
 /* Unpacking makes a copy only if the zone owns the bytes, too. */
-static void keep_details(struct snapshot *s, const msgpack_object *details)
+static void keep(msgpack_unpacked *kept, const msgpack_object *answer)
 {
     msgpack_sbuffer bytes;
     msgpack_packer packer;
 
     msgpack_sbuffer_init(&bytes);
     msgpack_packer_init(&packer, &bytes, msgpack_sbuffer_write);
-    if (details && !msgpack_pack_object(&packer, *details) &&
-        msgpack_unpack_next(&s->details, bytes.data, bytes.size, NULL) == MSGPACK_UNPACK_SUCCESS &&
-        s->details.zone && msgpack_zone_push_finalizer(s->details.zone, free, bytes.data))
+    if (answer && !msgpack_pack_object(&packer, *answer) &&
+        msgpack_unpack_next(kept, bytes.data, bytes.size, NULL) == MSGPACK_UNPACK_SUCCESS &&
+        kept->zone && msgpack_zone_push_finalizer(kept->zone, free, bytes.data))
         return;
 
-    msgpack_unpacked_destroy(&s->details);
+    msgpack_unpacked_destroy(kept);
     msgpack_sbuffer_destroy(&bytes);
 }
 
@@ -246,8 +256,10 @@ static void make(struct snapshot *s)
     bool day;
     ask_all(s, &r);
     day = r.whole_day || r.why; /* it isn't asked for each time */
-    if (day)
-        keep_details(s, result(&r, DETAILS));
+    if (day) {
+        keep(&s->details, result(&r, DETAILS));
+        keep(&s->usage, result(&r, USAGE));
+    }
     if (result(&r, NEWS))
         metrics_count(&s->counts, result(&r, NEWS));
     for (unsigned i = 0; i < SNAPSHOT_PARTS; i++)

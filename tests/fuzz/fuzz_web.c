@@ -39,7 +39,8 @@ static void answers(const char *bytes, size_t len)
         abort();
     msgpack_unpacked_init(&u);
     if (msgpack_unpack_next(&u, bytes, used, &off) == MSGPACK_UNPACK_SUCCESS) {
-        m = (struct metrics_of){&u.data, &u.data, &u.data, &u.data, &u.data, &u.data};
+        m = (struct metrics_of){&u.data, &u.data, &u.data, &u.data, &u.data,
+                                &u.data, &u.data, &u.data, &u.data};
         cli_json_write(out, &u.data);
         metrics_count(counts, &u.data);
         (void)metrics_write(out, &m, counts);

@@ -166,6 +166,14 @@ class Domain:
                 "guests": guests, "unasked": 0,
                 "hosts": [{"host": h["name"], "id": h["id"], "watchdog": True, "no_room": 0, "witness_for": 3, "standby_for": 2} for h in self.hosts]}
 
+    def domains(self):
+        return {"domains": [{"domain": "lent.example.org", "state": "federated", "limit_guests": 8, "limit_memory_mib": 4096,
+                             "limit_cpu_pct": 400}]}
+
+    def usage(self, since):
+        return {"usage": [{"environment": "shop", "id": "%032x" % 1, "home": "lab.example.org", "cpu_hours": 1.5,
+                           "memory_gib_hours": 12, "disk_gib_hours": 100}], "missing": []}
+
     def answer(self, method, params):
         with self.lock:
             self.asked[method] = self.asked.get(method, 0) + 1

@@ -74,3 +74,36 @@ tests:
               description: "`violin env replicas shop` on a says why."
       - {alertname: ViolinGuestShort, eval_time: 50m, exp_alerts: []}
       - {alertname: ViolinWarning, eval_time: 50m, exp_alerts: []}
+  # The host that is asked dies, a partner is lost with a guest, and every other alert has its cause.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="violin", instance="a"}', values: "0x60"}
+      - {series: 'up{job="xen", instance="b"}', values: "1 1 0x58"}
+      - {series: 'violin_up{job="xen", instance="b"}', values: "1 1 stale"}
+      - {series: 'up{job="printer", instance="c"}', values: "0x60"}
+      - {series: 'violin_partner_up{domain="far"}', values: "0x60"}
+      - {series: 'violin_partner_up{domain="near"}', values: "1x60"}
+      - {series: 'violin_guest_absent{guest="web", host="h.far"}', values: "1x60"}
+      - {series: 'violin_guest_absent{guest="off", host="h.far"}', values: "0x60"}
+      - {series: 'violin_host_warnings{host="a"}', values: "1x60"}
+      - {series: 'violin_pool_metadata_used_bytes{host="a"}', values: "95x60"}
+      - {series: 'violin_pool_metadata_bytes{host="a"}', values: "100x60"}
+      - {series: 'violin_guest_short{guest="web"}', values: "1x60"}
+      - {series: 'violin_environment_protected{environment="shop"}', values: "0x60"}
+      - {series: 'violin_replicas_unsent', values: "1x60"}
+      - {series: 'violin_replica_full_copy{guest="web"}', values: "1x60"}
+      - {series: 'violin_recoveries_undecided', values: "1x60"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="ViolinNotScraped"}', value: 2}
+          - {labels: '{alertname="ViolinPartnerLost"}', value: 1}
+          - {labels: '{alertname="ViolinGuestAbsent"}', value: 1}
+          - {labels: '{alertname="ViolinWarning"}', value: 1}
+          - {labels: '{alertname="ViolinPoolFillsUp"}', value: 1}
+          - {labels: '{alertname="ViolinGuestShort"}', value: 1}
+          - {labels: '{alertname="ViolinProtectionFails"}', value: 1}
+          - {labels: '{alertname="ViolinReplicasUnsent"}', value: 1}
+          - {labels: '{alertname="ViolinReplicaFullCopy"}', value: 1}
+          - {labels: '{alertname="ViolinRecoveryUndecided"}', value: 1}

@@ -11,6 +11,36 @@ groups:
           summary: "Violin doesn't run on {{ $labels.instance }}."
           description: "Its guests run on, but nothing balances them. See `systemctl status violin` there."
 
+      # Then there is no other metric. The second line is for a job of another name.
+      - alert: ViolinNotScraped
+        expr: >
+          up{job="violin"} == 0
+          or (up == 0 and on (job, instance) last_over_time(violin_up[1d]))
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} doesn't answer Prometheus."
+          description: "The host may be down, and its guests with it. See `systemctl status violin-web` there."
+
+      - alert: ViolinGuestAbsent
+        expr: max by (guest, environment, uuid, host) (violin_guest_absent) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Guest {{ $labels.guest }} may be down with {{ $labels.host }}."
+          description: "It ran there when that host last answered. `violin guests --all` lists all such guests."
+
+      - alert: ViolinPartnerLost
+        expr: max by (domain) (violin_partner_up) == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The domain {{ $labels.domain }} isn't heard of."
+          description: "`violin domains` says since when, and `violin guests --all` which of our guests were there."
+
       - alert: ViolinHostUnreachable
         expr: max by (host, peer) (violin_host_up) == 0
         for: 2m
