@@ -181,7 +181,7 @@ def what_is_refused():
         said(f"-H {host} guest create {name} {SMALL} --env office --off")
     before, far = config("one"), shown("far")
 
-    for line, reason in {"memroy = 1": "memroy", "vcpus = 'x": "closing", "pci = ['01:00.0']": "from migrating",
+    for line, reason in {"memory = 1": "memory", "vcpus = 'x": "closing", "pci = ['01:00.0']": "from migrating",
                          "device_model_override = '/bin/true'": "a file of this host", "name = 'far'": "guest rename",
                          f"uuid = '{far['uuid']}'": "keeps its UUID", "vif += ['bridge=eth0']": "neither",
                          f"vif += ['bridge=office,mac={far['interfaces'][0]['mac']}']": "far on host3",

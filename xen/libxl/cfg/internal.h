@@ -60,6 +60,8 @@ bool cfg_is_in_mib(const char *name);
 /* `of` has no list for an option of the guest itself. */
 bool cfg_add_option(struct cfg_reading *r, struct cfg_device of, const char *name,
                     const char *value);
+/* Warns of a name that xl ignores. Returns true. */
+bool cfg_pass_over(struct cfg_reading *r, unsigned line, const char *name);
 bool cfg_read_option(struct cfg_reading *r, const struct cfg_setting *s);
 
 #endif

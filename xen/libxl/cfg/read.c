@@ -167,7 +167,6 @@ static bool read_other_settings(struct cfg_reading *r)
     return true;
 }
 
-/* This comes last, since a misspelt setting is the better hint. */
 static bool is_whole(struct cfg_reading *r)
 {
     const struct cfg_guest *g = r->guest;

@@ -1,7 +1,6 @@
 /* Reads `vif`, `disk` and `vfb`, as in xl-network-configuration(5) and xl-disk-configuration(5). */
 #include "xen/libxl/cfg/internal.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,8 +55,7 @@ static bool read_pairs(struct cfg_reading *r, struct cfg_device of, char *spec, 
         char *value, *key = next_pair(&spec, &value);
 
         if (key[0] && !value)
-            return cfg_refuse(r->found, of.line, "`%.40s` in `%s` lacks its `=` and value", key,
-                              of.name);
+            (void)cfg_pass_over(r, of.line, key);
         if (value && !read(r, of, key, value))
             return false;
     }
@@ -70,12 +68,15 @@ static bool parse_mac(const char *text, uint8_t mac[6])
 {
     unsigned any = 0;
 
-    for (unsigned i = 0; i < 6; i++, text += 3) {
-        if (!isxdigit((unsigned char)text[0]) || !isxdigit((unsigned char)text[1]) ||
-            text[2] != (i < 5 ? ':' : '\0'))
+    for (unsigned i = 0; i < 6; i++) {
+        size_t digits = strspn(text, "0123456789abcdefABCDEF");
+        bool ends = i < 5 ? text[digits] == ':' || text[digits] == '-' : !text[digits];
+        if (!digits || digits > 2 || !ends)
             return false;
+
         mac[i] = (uint8_t)strtoul(text, NULL, 16);
         any |= mac[i];
+        text += digits + 1;
     }
     return any && !(mac[0] & 1);
 }
@@ -122,7 +123,7 @@ static bool read_vif_pair(struct cfg_reading *r, struct cfg_device of, const cha
                           const char *value)
 {
     if (!strcmp(key, "mac"))
-        return read_mac(r, of, value);
+        return !value[0] || read_mac(r, of, value);
     if (!strcmp(key, "bridge"))
         return cfg_set_place(r, &r->guest->bridge[of.number], value, of.line);
     return strcmp(key, "rate") ? cfg_add_option(r, of, key, value) : read_rate(r, of, value);
@@ -163,6 +164,11 @@ struct disk_spec {
     const char *part[DISK_PARTS];
     unsigned position;
 };
+
+static bool is_either(const char *word, const char *one, const char *other)
+{
+    return !strcmp(word, one) || !strcmp(word, other);
+}
 
 static bool is_format(const char *word)
 {
@@ -226,15 +232,15 @@ static bool read_disk_pair(struct cfg_reading *r, struct cfg_device of, struct d
 
     for (unsigned i = 0; i < DISK_PARTS; i++)
         if (!strcmp(key, keys[i])) {
-            k->part[i] = value;
+            k->part[i] = value[0] ? value : k->part[i];
             return true;
         }
-    return cfg_add_option(r, of, key, value);
-}
 
-static bool is_either(const char *word, const char *one, const char *other)
-{
-    return !strcmp(word, one) || !strcmp(word, other);
+    if (!strcmp(key, "discard") && (is_either(value, "0", "off") || is_either(value, "1", "on"))) {
+        r->guest->disk[of.number].no_discard = is_either(value, "0", "off");
+        return true;
+    }
+    return cfg_add_option(r, of, key, value);
 }
 
 static const char *disk_fault(const struct hv_description *d, const struct disk_spec *k)

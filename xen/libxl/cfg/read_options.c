@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "peer/base/array.h"
 #include "peer/base/text.h"
@@ -31,6 +32,11 @@ static const struct {
     const char *key, *value, *means;
 } spellings[] = {{"vga", "stdvga", "std"},
                  {"type", "ioemu", "vif_ioemu"},
+                 {"type", "netfront", ""},
+                 {"altp2m", "0", "disabled"},
+                 {"altp2m", "1", "mixed"},
+                 {"mca_caps", "lmce", "1"},
+                 {"cpuid", "host", ""},
                  {"device_model_version", "qemu-xen", "qemu_xen"},
                  {"ms_vm_genid", "generate", "00000000000000000000000000000000"},
                  {"ms_vm_genid", "none", ""},
@@ -66,10 +72,14 @@ static const char *const ignored[] = {"vnclisten",
                                       "spice_image_compression",
                                       "spice_streaming_video"};
 
-/* xm knew these, and xen-tools still writes some of them. xl passes over them. */
-static const char *const obsolete[] = {"dhcp",       "ip",       "netmask",
-                                       "gateway",    "hostname", "interface",
-                                       "nfs_server", "nfs_root", "device_model"};
+/* libxl reads their values in either case. */
+static const char *const caseless[] = {"bios",       "hdtype",        "tsc_mode",
+                                       "timer_mode", "vendor_device", "altp2m"};
+
+/* Further names that xl has for what the table refuses. Any other name it passes over. */
+static const struct {
+    const char *name, *means;
+} aliases[] = {{"init_seclabel", "seclabel"}, {"netdev", "gatewaydev"}};
 
 bool cfg_is_in_mib(const char *name)
 {
@@ -79,11 +89,28 @@ bool cfg_is_in_mib(const char *name)
 
 /* ---- one value ---- */
 
+static bool is_among(const char *name, const char *const *names, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (!strcmp(name, names[i]))
+            return true;
+    return false;
+}
+
+static bool suits_type(const struct option *o, enum hv_type type)
+{
+    char own[16];
+
+    snprintf(own, sizeof own, "/type.%s/", hv_type_name(type));
+    return !strstr(o->path, "/type.") || strstr(o->path, own);
+}
+
 static const char *respell(const char *name, const char *value)
 {
+    const char *key = strncmp(name, "on_", strlen("on_")) ? name : "on_";
+
     for (size_t i = 0; i < ARRAY_SIZE(spellings); i++)
-        if (!strncmp(name, spellings[i].key, strlen(spellings[i].key)) &&
-            !strcmp(value, spellings[i].value))
+        if (!strcmp(key, spellings[i].key) && !strcmp(value, spellings[i].value))
             return spellings[i].means;
 
     if (!strcmp(name, "script") && !strncmp(value, SCRIPTS, strlen(SCRIPTS)))
@@ -97,6 +124,8 @@ static void translate(const struct option *o, const char *value, char out[CFG_VA
     long long n;
 
     snprintf(out, CFG_VALUE, "%s", respell(o->name, value));
+    for (char *c = out; *c && is_among(o->name, caseless, ARRAY_SIZE(caseless)); c++)
+        *c = (char)tolower((unsigned char)*c);
     if ((!is_switch && o->form != OPTION_NUMBER) || !cfg_number(value, &n) || n > INT32_MAX ||
         n < INT32_MIN)
         return;
@@ -128,35 +157,35 @@ static bool refuse_value(struct cfg_reading *r, unsigned line, const struct opti
     return cfg_refuse(r->found, line, "`%s` can't be `%.60s`%s", o->name, value, advice);
 }
 
+bool cfg_pass_over(struct cfg_reading *r, unsigned line, const char *name)
+{
+    objections_warn(r->found, "line %u: `%.60s` has no effect, as in xl", line, name);
+    return true;
+}
+
 static bool judge_uncarried(struct cfg_reading *r, struct cfg_device of, const char *name,
                             const char *value)
 {
     const struct option *o = option_refused(of.list, name);
+    bool xl_refuses_unknown = of.list && !strcmp(of.list, "disks");
+    bool only_xl_knows = !strcmp(name, "vkb") || !strcmp(name, "forwarddev") ||
+                         !strncmp(name, "colo_", strlen("colo_"));
 
-    if (!o)
+    for (size_t i = 0; !o && i < ARRAY_SIZE(aliases); i++)
+        o = strcmp(name, aliases[i].name) ? NULL : option_refused(of.list, aliases[i].means);
+
+    if (!o && (xl_refuses_unknown || (only_xl_knows && value[0])))
         return cfg_refuse(r->found, of.line, "Violin doesn't know the setting `%.60s`", name);
-    if (!value[0] || option_usual(o, respell(name, value), of.number))
+    if (!o || !suits_type(o, r->guest->is.type))
+        return cfg_pass_over(r, of.line, name);
+
+    value = respell(name, value);
+    if (!value[0] || option_usual(o, value, of.number))
         return true;
     return cfg_refuse(r->found, of.line,
                       "`%s` would keep the guest from migrating, and only `xl` starts such a "
                       "guest: %s",
                       name, o->why);
-}
-
-static bool is_among(const char *name, const char *const *names, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (!strcmp(name, names[i]))
-            return true;
-    return false;
-}
-
-static bool suits_type(const struct option *o, enum hv_type type)
-{
-    char own[16];
-
-    snprintf(own, sizeof own, "/type.%s/", hv_type_name(type));
-    return !strstr(o->path, "/type.") || strstr(o->path, own);
 }
 
 static bool append(struct cfg_reading *r, struct cfg_device of, const struct option *o,
@@ -182,10 +211,6 @@ bool cfg_add_option(struct cfg_reading *r, struct cfg_device of, const char *nam
     enum hv_type type = r->guest->is.type;
     char text[CFG_VALUE];
 
-    if (!of.list && is_among(name, obsolete, ARRAY_SIZE(obsolete))) {
-        objections_warn(r->found, "line %u: `%s` is ignored, as in xl", of.line, name);
-        return true;
-    }
     if (is_among(name, ignored, ARRAY_SIZE(ignored))) {
         objections_warn(r->found, "line %u: `%s` is ignored, since each host decides about that",
                         of.line, name);
@@ -271,8 +296,16 @@ static json_t *cpus_of(const char *text, unsigned cpus)
 
 static bool read_affinity(struct cfg_reading *r, const struct cfg_setting *s)
 {
-    json_t *each = json_array();
+    for (const struct cfg_item *item = s->item; item < s->item + s->n; item++)
+        if (strstr(item->text, "node:") || strstr(item->text, "nodes:")) {
+            objections_warn(
+                r->found,
+                "line %u: `%s` is ignored, since each host chooses among its own NUMA nodes",
+                item->line, s->key);
+            return true;
+        }
 
+    json_t *each = json_array();
     for (unsigned i = 0; i < r->guest->is.vcpus && (!s->is_list || i < s->n); i++) {
         const struct cfg_item *item = &s->item[s->is_list ? i : 0];
 
@@ -320,7 +353,7 @@ static bool read_words(struct cfg_reading *r, const struct cfg_setting *s)
         strcpy(name, s->key);
 
     const struct option *o = option_named(NULL, name);
-    if (o && o->form != OPTION_WORDS)
+    if (o && o->form != OPTION_WORDS && strcmp(name, "mca_caps") != 0)
         return cfg_is_single(r, s);
 
     for (unsigned i = 0; i < s->n; i++)
@@ -329,12 +362,46 @@ static bool read_words(struct cfg_reading *r, const struct cfg_setting *s)
     return cfg_add_option(r, (struct cfg_device){.line = s->line}, name, words);
 }
 
-static bool has_setting(const struct cfg_reading *r, const char *key)
+/* NULL: the text lacks it. */
+static const char *value_of(const struct cfg_reading *r, const char *key)
 {
     for (const struct cfg_setting *s = r->setting; s < r->setting + r->n; s++)
         if (!strcmp(s->key, key))
-            return true;
-    return false;
+            return s->n ? s->item[0].text : "";
+    return NULL;
+}
+
+/* The value of `bios` that this one of `firmware` stands for. NULL: none. */
+static const char *bios_of(const char *firmware)
+{
+    static const char *const all[] = {"ovmf", "seabios", "rombios"};
+
+    for (size_t i = 0; firmware && i < ARRAY_SIZE(all); i++)
+        if (!strcasecmp(firmware, all[i]))
+            return all[i];
+    return firmware && !strcmp(firmware, "uefi") ? "ovmf" : NULL;
+}
+
+static bool read_firmware(struct cfg_reading *r, struct cfg_device guest, const char *value)
+{
+    if (r->guest->is.type != HV_HVM)
+        return cfg_refuse(r->found, guest.line,
+                          "`firmware` is a file of this host for this type: name it as `kernel`");
+    if (bios_of(value))
+        return cfg_add_option(r, guest, "bios", bios_of(value));
+    return !strcmp(value, "bios") || cfg_add_option(r, guest, "firmware_override", value);
+}
+
+/* An older form of the list. */
+static bool read_arguments(struct cfg_reading *r, struct cfg_device guest,
+                           const struct cfg_setting *s)
+{
+    char copy[CFG_VALUE], words[CFG_VALUE] = "", *rest;
+
+    for (char *w = strtok_r(strcpy(copy, s->item[0].text), " ", &rest); w;
+         w = strtok_r(NULL, " ", &rest))
+        vi_text_item(words, sizeof words, ",", "%s", w);
+    return cfg_add_option(r, guest, s->key, words);
 }
 
 bool cfg_read_option(struct cfg_reading *r, const struct cfg_setting *s)
@@ -345,10 +412,16 @@ bool cfg_read_option(struct cfg_reading *r, const struct cfg_setting *s)
         return read_affinity(r, s);
     if (s->is_list)
         return strcmp(s->key, "viridian") ? read_words(r, s) : read_viridian(r, s);
+    if (!strcmp(s->key, "firmware"))
+        return read_firmware(r, guest, s->item[0].text);
+    if (!strcmp(s->key, "bios") && bios_of(value_of(r, "firmware")))
+        return true; /* that wins, as `vga` does over `stdvga` */
+    if (!strcmp(s->key, "bootloader_args"))
+        return read_arguments(r, guest, s);
     if (!strcmp(s->key, "stdvga"))
-        return !strcmp(s->item[0].text, "0") || cfg_add_option(r, guest, "vga", "std");
+        return value_of(r, "vga") || !strcmp(s->item[0].text, "0") ||
+               cfg_add_option(r, guest, "vga", "std");
     if (!strcmp(s->key, "spicepasswd")) /* the screen is shown by VNC, and must not be open */
-        return has_setting(r, "vncpasswd") ||
-               cfg_add_option(r, guest, "vncpasswd", s->item[0].text);
+        return value_of(r, "vncpasswd") || cfg_add_option(r, guest, "vncpasswd", s->item[0].text);
     return cfg_add_option(r, guest, s->key, s->item[0].text);
 }

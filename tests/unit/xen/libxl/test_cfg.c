@@ -35,6 +35,11 @@ static const struct {
     {"vif = ['" MAC ", type=ioemu, rate=8Mb/s']",
      "vif0.type=vif_ioemu\nvif0.rate=50000\nvif0.rate_interval=50000\n"},
     {"disk = ['phy:/dev/vg/a,xvda,w', ',hdc:cdrom,r']", "disk1.cdrom=1\ndisk1.removable=1\n"},
+    {"firmware = 'uefi'; bios = 'seabios'", "bios=ovmf\n"},
+    {"firmware = 'bios'; bios = 'OVMF'", "bios=ovmf\n"},
+    {"stdvga = 1; vga = 'none'; altp2m = 1", "vga=none\naltp2m=mixed\n"},
+    {"mca_caps = ['lmce']; cpuid = 'host'; e820_host = 1", "mca_caps=1\n"},
+    {"vif = ['mac=0:16:3e:0:0:1, type=netfront, model=e1000']", "vif0.model=e1000\n"},
     {"vfb = ['type=vnc,keymap=de']", "vfb0.devid=0\nvfb0.keymap=de\nvkb0.devid=0\n"}};
 
 static struct cfg_guest guest;
@@ -103,13 +108,33 @@ static void a_fault_names_its_line(void **unused)
                                          "serial = 'file:/tmp/x'",
                                          "device_model_args = ['-S']",
                                          "extra = '\\n'",
-                                         "locked = 1",
-                                         "edit = 'x'"};
+                                         "firmware = '/tmp/x'",
+                                         "firmware = 'rombios'",
+                                         "init_seclabel = 'a'",
+                                         "vkb = ['backend-type=linux']",
+                                         "vif = ['netdev=eth0']",
+                                         "disk = ['/a,,xvda,a=1']"};
 
     (void)unused;
     for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
         assert_false(read_with(faults[i]));
         assert_memory_equal(found.refusal, "line 2: ", strlen("line 2: "));
+    }
+}
+
+/* Violin's own options are among them, which no text may set. */
+static void what_has_no_effect_is_a_warning(void **unused)
+{
+    static const char *const lines[] = {
+        "home = '/dev/xvda3 ro'", "vif2 = ['a']", "vif = ['accel=x']", "vif = ['xenbr1']",
+        "cpus = 'node:0'",        "locked = 1",   "edit = 'x'"};
+
+    (void)unused;
+    for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
+        assert_true(read_with(lines[i]));
+        assert_string_equal(guest.is.options, "");
+        assert_int_equal(found.n, 1);
+        assert_memory_equal(found.warning[0], "line 2: ", strlen("line 2: "));
     }
 }
 
@@ -157,9 +182,11 @@ static void an_edit_travels_only_with_admitted_disks(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(settings_become_options), cmocka_unit_test(disks_in_each_spelling),
-        cmocka_unit_test(a_fault_names_its_line), cmocka_unit_test(what_is_read_can_be_written),
-        cmocka_unit_test(an_edit_travels_only_with_admitted_disks)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(settings_become_options),
+                                       cmocka_unit_test(disks_in_each_spelling),
+                                       cmocka_unit_test(a_fault_names_its_line),
+                                       cmocka_unit_test(what_has_no_effect_is_a_warning),
+                                       cmocka_unit_test(what_is_read_can_be_written),
+                                       cmocka_unit_test(an_edit_travels_only_with_admitted_disks)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
