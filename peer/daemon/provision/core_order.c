@@ -14,6 +14,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/phrases.h"
+#include "peer/base/text.h"
 #include "peer/common/keeper/order.h"
 
 #define CONFIRM_MOST (20 * VI_SEC)  /* for a standby to learn of a stop */
@@ -106,12 +107,36 @@ const char *provision_host_name(const struct provision *m, const struct vi_id *h
     return m->cfg.hooks.name ? m->cfg.hooks.name(m->cfg.hooks.arg, host) : "a host";
 }
 
+/* A refusal's reason names only its own node. */
+static void name_refused(struct provision_job *j)
+{
+    char names[PROVISION_WHY / 3] = "", name[HV_NAME_MAX], why[PROVISION_WHY] = "";
+    bool fits = true;
+    unsigned n = 0;
+
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        if (t->state != GUEST_REFUSED)
+            continue;
+        provision_node_name(j, t->number, name);
+        fits = fits && vi_text_item(names, sizeof names, ", ", "%s", name);
+        n++;
+    }
+    if (n < 2 || j->kind != PROVISION_START)
+        return;
+
+    vi_text_add(why, sizeof why, "%u nodes stay off (%s%s): %s", n, names, fits ? "" : "...",
+                j->why);
+    provision_say(j->why, why);
+}
+
 /* Ends a job that has done all it can. A removal fails if it had to leave recovered guests alone,
  * and so does a job that has found no others. */
 void provision_order_conclude(struct provision *m, struct provision_job *j)
 {
     bool falls_short = !vi_id_is_zero(&j->withholder) && (j->kind == PROVISION_REMOVE || !j->n);
 
+    if (j->err == VI_EREFUSED)
+        name_refused(j);
     if (!j->err && falls_short)
         j->err = vi_fail(VI_EREFUSED, j->why, sizeof j->why,
                          "%s, and the recovered guests on %.40s stay as they are until somebody "
