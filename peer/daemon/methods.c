@@ -30,7 +30,7 @@
     "firmware ssh_keys user_data gateway dns "                                                     \
     "type max_mib vcpus weight ramdisk images disks cmdline network on_poweroff on_reboot "        \
     "on_crash "                                                                                    \
-    "check host allow run_time_s"
+    "check host allow run_time_s rules"
 
 const struct rpc_entry methods[] = {
     {"status", answers_do_status, RPC_READ, ""},

@@ -229,10 +229,20 @@ static unsigned first_to_ask(const struct policy *p, const struct guest_state *g
     return first;
 }
 
-/* If no host keeps the guest in its range, one will do where it gets more than here. */
+/* `together` gives way to a shortage, so a guest that crowded for it would leave again. */
+static bool mends_firm_rule(const struct choosing *c)
+{
+    return !strncmp(c->mends, "rule ", strlen("rule ")) &&
+           !strstr(c->mends, policy_rule_kind_text(POLICY_RULE_TOGETHER));
+}
+
+/* If no host keeps the guest in its range, one will do that mends its rule, or where it gets more
+ * than here. */
 static bool may_crowd(const struct policy *p, const struct guest_state *g)
 {
-    return p->choosing.for_cpu && !p->choosing.needs.crowds && compare_may_crowd(p, g);
+    const struct choosing *c = &p->choosing;
+
+    return !c->needs.crowds && (mends_firm_rule(c) || (c->for_cpu && compare_may_crowd(p, g)));
 }
 
 static unsigned find_hosts(struct policy *p, vi_time now, struct guest_state *g,

@@ -40,7 +40,7 @@ static void answers(const char *bytes, size_t len)
     msgpack_unpacked_init(&u);
     if (msgpack_unpack_next(&u, bytes, used, &off) == MSGPACK_UNPACK_SUCCESS) {
         m = (struct metrics_of){&u.data, &u.data, &u.data, &u.data, &u.data,
-                                &u.data, &u.data, &u.data, &u.data};
+                                &u.data, &u.data, &u.data, &u.data, &u.data};
         cli_json_write(out, &u.data);
         metrics_count(counts, &u.data);
         (void)metrics_write(out, &m, counts);

@@ -9,6 +9,7 @@ import traceback
 import aftermath
 import checks
 import disaster
+import honesty
 import mishaps
 from action import ACTIONS
 from lane import Lane
@@ -58,7 +59,8 @@ def work(world, seconds, up_to_commands, each_second=lambda: None):
     for turn, kinds in enumerate([mishaps.POLICIES] + [mishaps.OUTAGES] * PLAN.outages_at_once):
         threads.append(start(world, mishaps.cause, world, [kind for kind in kinds if kind in MISHAPS], turn))
 
-    start(world, aftermath.watch, world, lambda: any(thread.is_alive() for thread in threads))
+    for watch in aftermath.watch, honesty.watch:
+        start(world, watch, world, lambda: any(thread.is_alive() for thread in threads))
 
     twice = set()
     while any(thread.is_alive() for thread in threads):

@@ -1,6 +1,9 @@
-"""A command ends with 0 only if all of its job is done. host1 to host3 are at home, and host4 and host5 are away."""
+"""A command ends with 0, and `status` is OK, only if that is true. host1 to host3 are at home, and host4 and host5 are away."""
+import re
+from pathlib import Path
+
 from command import PARTLY, Command
-from scripts import SMALL, case, create_on, create_with_xl, ended, fail_with, host_of, must
+from scripts import SMALL, case, crash, create_on, create_with_xl, ended, fail_with, host_of, must
 from stage import call, clock, wait_for
 
 FOLLOWED = 20  # seconds in which a host has seen a change, and has told the others
@@ -97,3 +100,138 @@ def a_replaced_disk_outlives_a_guest_of_xl(world):
 
     assert "These disks stay" in must(world, host, "guest remove plain --disks --yes").output
     assert disks_of(host) == {"root"}
+
+
+# ---- `status` isn't OK ----
+
+def warnings_of(host):
+    return "\n".join(call(host.socket, "status", {})["warnings"])
+
+
+def absent_guests(host):
+    return {(g["name"], g["host"], g["last_state"]) for g in call(host.socket, "guests.all", {})["absent_guests"]}
+
+
+@case
+def an_absent_hosts_guests_are_named(world):
+    """Also by a host that has restarted since. They fill more than one page of a roster."""
+    first, second, third = world.home
+    must(world, first, f"--host {second.name} env create e --guests 18 --kernel vmlinuz --memory 16")
+    must(world, first, "guest stop e-2")
+    must(world, first, "guest remove e-2 --yes")
+    must(world, first, "guest stop e-3")
+    switch_off(world, second)
+    crash(third)
+    clock.sleep(60)
+
+    had = {(f"e-{n}", second.name, "off" if n == 3 else "running") for n in range(1, 19) if n != 2}
+    for host in first, third:
+        assert absent_guests(host) == had
+        assert re.search(r"down with it \(e-\d+, .*, and more\): .* gone for good$", warnings_of(host)), warnings_of(host)
+        assert re.search(f"e-18 +{second.name} +e +running", must(world, host, "guests --all").output)
+
+    must(world, first, f"revoke {second.name} --yes")
+    clock.sleep(FOLLOWED)
+    assert not absent_guests(third) and "absent" not in warnings_of(third)
+
+
+@case
+def a_guest_that_has_failed_over_is_not_absent(world):
+    first, second, _ = world.home
+    create_on(world, second)
+    must(world, first, "env protect e --disks --wait")
+    switch_off(world, second)
+    wait_for("it runs again", lambda: call(first.socket, "guests.all", {})["guests"], 300)
+    clock.sleep(FOLLOWED)
+    assert not absent_guests(first)
+
+
+@case
+def a_lost_partner_with_our_guests_is_a_warning(world):
+    first = world.home[0]
+    must(world, first, f"env create e --guests 1 {SMALL} --allow away")
+    wait_for("it moves", lambda: ended(world, Command(first, "env move e away")).ok, 120, every=5)
+    lender = host_of(world, "e-1@home")
+    switch_off(world, lender)
+    clock.sleep(60)
+    for host in world.home:
+        assert "our guests in that domain may be down (e-1)" in warnings_of(host)
+        assert absent_guests(host) == {("e-1", f"{lender.name}.away", "running")}
+
+    lender.start()
+    wait_for("the warning ends", lambda: not any("may be down" in warnings_of(host) for host in world.home), 120)
+
+
+@case
+def another_mode_is_a_warning(world):
+    first, second, _ = world.home
+    for domains_order in False, True:
+        for host in world.home:
+            must(world, host, "mode --domain auto" if domains_order else "mode auto")
+        must(world, second, "mode observe")
+        clock.sleep(200)
+        assert "the mode is `observe` here" in warnings_of(second) and "mode" not in warnings_of(first)
+        must(world, second, "mode auto")
+        wait_for("the warning ends", lambda: "mode" not in warnings_of(second), 60)
+
+
+@case
+def a_stuck_drain_and_a_broken_rule_are_warnings(world):
+    first, second, _ = world.home
+    must(world, first, "mode --domain observe")
+    create_on(world, first)
+    must(world, first, f"env rule e pin e-1 {first.name}")
+    must(world, first, "drain")
+    wait_for("it is stuck", lambda: re.search("is stuck, .* e-1 .rule 1", warnings_of(first)), 200)
+    must(world, first, "undrain")
+    must(world, first, f"migrate e-1 {second.name} --force")
+    wait_for("it is broken", lambda: "breaks rule 1" in warnings_of(second), 200)
+    must(world, first, f"migrate e-1 {first.name}")
+    wait_for("both warnings end", lambda: not re.search("rule|stuck", warnings_of(first) + warnings_of(second)), 60)
+
+
+# ---- rules hold ----
+
+def apply(world, guests, *rules, options=""):
+    path = Path(world.lab.dir, "e.env")
+    path.write_text(f"name = e\nguests = {guests}\nkernel = vmlinuz\nmemory = 64\n" +
+                    "".join(f'rule = "{rule}"\n' for rule in rules))
+    return ended(world, Command(world.home[0], f"env apply {path}{options}"))
+
+
+@case
+def a_files_rules_place_its_nodes(world):
+    first, second, third = world.home
+    must(world, first, "mode --domain observe")
+    fail_with(apply(world, 4, "spread e-1 e-2 e-3 e-4"), "the file's rule `spread`")
+
+    rules = ["spread e-1 e-2 e-3", f"pin e-3 {first.name}", f"never e-1 {second.name}", "together e-2 e-4"]
+    assert apply(world, 4, *rules).status == 0
+    assert [host_of(world, f"e-{n}") for n in range(1, 5)] == [third, second, first, second]
+
+    must(world, first, f"--host {third.name} guest create solo --env e {SMALL}")
+    rules += ["together solo e-5", "spread e-1 e-3 e-6"]
+    assert apply(world, 6, *rules).status == 0
+    assert (host_of(world, "e-5"), host_of(world, "e-6")) == (third, second)
+    assert "everything is as the file says" in apply(world, 6, *rules, options=" --check").output
+
+    must(world, first, f"migrate e-3 {second.name} --force")
+    said = apply(world, 6, *rules, options=" --check").output
+    assert "break the rule `spread e-1 e-2 e-3`" in said and "everything" not in said, said
+
+
+@case
+def a_rule_outranks_the_range(world):
+    first, *others = world.home
+    must(world, first, "mode --domain observe")
+    must(world, first, f"--host {first.name} env create e --guests 2 {SMALL}")
+    for host in others:
+        must(world, host, f"--host {host.name} guest create busy-{host.name} --env e {SMALL} --vcpus 16")
+        must(world, host, f"env rule e pin busy-{host.name} {host.name}")
+        host.sim(f"load busy-{host.name} cpu=1600")
+    for name in "e-1", "e-2":
+        first.sim(f"load {name} cpu=10")
+    must(world, first, "env rule e spread e-1 e-2")
+    must(world, first, "mode --domain auto")
+    wait_for("they are apart", lambda: len({g["host"] for g in call(first.socket, "guests.all", {})["guests"]
+                                            if g["name"].startswith("e-")}) == 2, 1800, every=10)

@@ -95,6 +95,13 @@ static void name_caller(const struct cli_client *c)
         (void)send(c->fd, b, w.len, MSG_NOSIGNAL); /* the first call finds a failure */
 }
 
+static void write_texts(struct vi_writer *w, const struct cli_param *p)
+{
+    vi_write_array(w, (uint32_t)p->number);
+    for (uint64_t i = 0; i < p->number; i++)
+        vi_write_str(w, p->texts[i]);
+}
+
 static void write_params(struct vi_writer *w, const struct cli_param *p)
 {
     vi_open_map(w);
@@ -109,10 +116,12 @@ static void write_params(struct vi_writer *w, const struct cli_param *p)
             vi_write_uint(w, p->number);
         } else if (p->type == PARAM_MAP) {
             write_params(w, p->inner);
-        } else {
+        } else if (p->type == PARAM_LISTS) {
             vi_write_array(w, (uint32_t)p->number);
             for (uint64_t i = 0; i < p->number; i++)
-                vi_write_str(w, p->texts[i]);
+                write_texts(w, (const struct cli_param *)p->inner + i);
+        } else {
+            write_texts(w, p);
         }
     }
     vi_close(w);

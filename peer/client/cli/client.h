@@ -67,7 +67,7 @@ void cli_disconnect(struct cli_client *c);
 struct cli_param {
     const char *key; /* NULL ends the list */
     bool given;      /* false: it is left out */
-    enum { PARAM_TEXT, PARAM_TEXTS, PARAM_NUMBER, PARAM_MAP } type;
+    enum { PARAM_TEXT, PARAM_TEXTS, PARAM_LISTS, PARAM_NUMBER, PARAM_MAP } type;
     const char *text;
     const char *const *texts; /* `number` of them */
     uint64_t number;
@@ -80,6 +80,8 @@ struct cli_param {
 #define P_TEXT(key, s)             P_TEXT_IF(true, key, s) /* left out if s is NULL */
 #define P_TEXT_IF(given, key, s)   {key, given, PARAM_TEXT, .text = (s)}
 #define P_TEXTS(key, s, n)         {key, (n) > 0, PARAM_TEXTS, .texts = (s), .number = (n)}
+/* `all` is an array of P_TEXTS(), whose keys don't count. */
+#define P_LISTS(key, all, n)       {key, (n) > 0, PARAM_LISTS, .inner = (all), .number = (n)}
 #define P_NUMBER(key, n)           P_NUMBER_IF(true, key, n)
 #define P_NUMBER_IF(given, key, n) {key, given, PARAM_NUMBER, .number = (n)}
 #define P_FLAG(key, on)            P_NUMBER_IF(on, key, 1)

@@ -112,7 +112,7 @@ bool cli_env_run_time(struct envfile *f, const struct args *a);
 /* Writes the parameters of env.make. add: to an environment that exists. first,
  * guests: the numbers of the guests to make. check: only ask whether it could be done. */
 struct cli_env_params {
-    struct cli_param param[33];
+    struct cli_param param[40];
     char disks[ENVFILE_DISKS * (ENVFILE_TEXT + 24)];
 };
 /* The domains of all `--allow`, with commas between them. Returns how often it is given. */

@@ -75,6 +75,13 @@
 
 /* ---- what guests are made from ---- */
 
+/* A rule that the environment is to get, about nodes that may have no UUIDs yet. */
+#define PROVISION_RULES 64
+struct provision_rule {
+    uint8_t kind, n, number[POLICY_RULE_GUESTS];
+    struct vi_id host; /* of `pin` and `never` */
+};
+
 /* The order for all guests of an environment. */
 struct provision_spec {
     uint32_t vcpus;      /* 1 to 128 */
@@ -110,6 +117,8 @@ struct provision_spec {
     bool cluster;     /* see FACT_CLUSTER; the job finds that out */
     bool owners_seed; /* a grant has chosen the seed, or has all of its keys */
     char gateway[16]; /* no guest may get this address */
+    unsigned n_rules; /* they only choose the hosts, and are neither sent nor stored */
+    struct provision_rule rule[PROVISION_RULES];
 };
 
 /* As an environment's template. The encoder returns the length; the decoder 0 or an error. */

@@ -241,6 +241,41 @@ static int check_spec(const struct making *m, char *why, size_t cap)
     return provision_spec_check(&sized, why, cap);
 }
 
+/* Each is an array of a kind, a host or "", and the names of nodes. */
+static bool read_rules(struct making *m)
+{
+    char kind[16], host[DAEMON_NAME], name[HV_NAME_MAX], node[HV_NAME_MAX];
+    struct vi_reader r;
+    if (!rpc_param(m->call, "rules", &r))
+        return true;
+
+    m->spec.n_rules = vi_read_array(&r, PROVISION_RULES);
+    for (struct provision_rule *x = m->spec.rule; x < m->spec.rule + m->spec.n_rules; x++) {
+        uint32_t words = vi_read_array(&r, 2 + POLICY_RULE_GUESTS);
+
+        vi_read_cstr(&r, kind, sizeof kind);
+        vi_read_cstr(&r, host, sizeof host);
+        for (uint8_t k = POLICY_RULE_SPREAD; k <= POLICY_RULE_NEVER; k++)
+            x->kind = strcmp(kind, policy_rule_kind_text(k)) ? x->kind : k;
+
+        for (uint32_t i = 2; i < words; i++) {
+            vi_read_cstr(&r, name, sizeof name);
+            for (uint8_t number = 0; number <= PROVISION_GUESTS; number++) {
+                provision_guest_name(m->name, number, node);
+                if (!strcmp(name, node))
+                    x->number[x->n++] = number;
+            }
+        }
+        if (r.err || !x->kind || x->n + 2U != words)
+            return rpc_refuse(m->call, VI_EINVAL,
+                              "a rule needs a kind, a host, and names of nodes");
+        if (host[0] && net_member_by_name(m->d, NULL, host, &x->host))
+            memset(&x->host, 0xff, sizeof x->host); /* it is absent, so no candidate is it */
+    }
+    return !r.err || rpc_refuse(m->call, VI_EINVAL, "`rules` must be an array of at most %d",
+                                PROVISION_RULES);
+}
+
 static bool read_params(struct making *m)
 {
     struct rpc_call *call = m->call;
@@ -286,7 +321,7 @@ static bool read_params(struct making *m)
                        m->run_time_s != ENV_RUN_TIME_STAYS;
     if (changes_env && !m->look && net_check_operate(m->d, why, sizeof why))
         return rpc_refuse(call, VI_EAUTH, "%s", why);
-    return provision_read_host(m->d, call, m->head, &m->head_host) &&
+    return read_rules(m) && provision_read_host(m->d, call, m->head, &m->head_host) &&
            provision_cloud_read(call, &m->spec, &m->seed);
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/env/settings.h"
@@ -161,7 +162,7 @@ static bool has_work(const struct plan *n)
 
 static bool changes(const struct plan *n)
 {
-    return has_work(n) || stays_different(n);
+    return has_work(n) || stays_different(n) || n->settings.broken_rule[0];
 }
 
 static void print_differences(const struct plan *n, const struct envfile *f)
@@ -202,6 +203,7 @@ static void print_as_json(const struct plan *n, const struct envfile *f, bool di
                  {"migration_differs", env_migration_differs(d)},
                  {"min_memory_differs", env_differs_in(d, "min-memory")},
                  {"spread_differs", n->spread},
+                 {"rule_broken", d->broken_rule[0]},
                  {"head_differs", n->more_head || n->head_on[0]},
                  {"allow_differs", env_differs_in(d, "allow")},
                  {"as_it_says", !changes(n)},
@@ -268,6 +270,16 @@ static int create_empty(struct cli_client *c, const struct envfile *f)
                          &r);
 }
 
+static void add_rules(struct cli_env_params *p, const struct env_node_rules *rules)
+{
+    struct cli_param *end = p->param;
+
+    while (end->key)
+        end++;
+    VI_ASSERT(end + 1 < p->param + ARRAY_SIZE(p->param));
+    *end = (struct cli_param)P_LISTS("rules", rules->rule, rules->n);
+}
+
 /* Makes the missing guests: one job for each run of numbers without a gap. */
 static int fill_up(struct cli_client *c, const struct args *a, const struct envfile *f,
                    const struct plan *n)
@@ -285,6 +297,7 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
         if (!run && !head)
             continue;
         cli_write_env(&p, f, adds, head, first, run, false);
+        add_rules(&p, &n->settings.of_nodes);
         err = cli_run_job(c, a, "env.make", p.param, &job);
         if (err == CLI_EXISTS && adds)
             err = cli_print_error(c);

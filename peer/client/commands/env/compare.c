@@ -208,6 +208,56 @@ static bool spreads_nodes(const struct envfile *f, const struct envfile_rule *ru
     return f->spread && rule->kind == POLICY_RULE_SPREAD && is_node(f, rule->guest[0]);
 }
 
+static const char *host_of(const struct comparing *x, const char *guest)
+{
+    const struct present_guest *g = env_present_guest(x->p, guest);
+    return g ? g->host : "";
+}
+
+static bool is_broken(const struct comparing *x, const struct envfile_rule *r)
+{
+    bool wants_same = r->kind == POLICY_RULE_PIN || r->kind == POLICY_RULE_TOGETHER;
+
+    for (unsigned i = 0; i < r->n; i++)
+        for (unsigned k = 0; k <= i; k++) {
+            const char *its = host_of(x, r->guest[i]);
+            const char *other = k == i ? r->host : host_of(x, r->guest[k]);
+
+            if (its[0] && other[0] && (strcmp(its, other) == 0) != wants_same)
+                return true;
+        }
+    return false;
+}
+
+static void add_node_rule(struct comparing *x, const struct envfile_rule *r, const char *host)
+{
+    struct env_node_rules *all = &x->out->of_nodes;
+    if (all->n == ENV_NODE_RULES)
+        return;
+
+    const char **word = all->word[all->n];
+    unsigned n = 0;
+    word[n++] = policy_rule_kind_text(r->kind);
+    word[n++] = strcpy(all->host[all->n], host);
+    for (unsigned i = 0; i < r->n; i++)
+        if (is_node(x->f, r->guest[i]))
+            word[n++] = r->guest[i];
+    if (n > 2)
+        all->rule[all->n++] = (struct cli_param)P_TEXTS("", word, n);
+}
+
+/* The job that makes the nodes knows no other guests, so it is told their hosts. */
+static void look_at_hosts(struct comparing *x, const struct envfile_rule *r)
+{
+    add_node_rule(x, r, r->host);
+    for (unsigned i = 0; i < r->n; i++)
+        if (!is_node(x->f, r->guest[i]) && host_of(x, r->guest[i])[0])
+            add_node_rule(x, r, host_of(x, r->guest[i]));
+
+    if (!x->out->broken_rule[0] && is_broken(x, r))
+        (void)text_of(x, r, x->out->broken_rule);
+}
+
 static void compare_rules(struct comparing *x)
 {
     const struct envfile_guests *had = &x->p->is.of_guests, *wanted = &x->f->of_guests;
@@ -219,6 +269,7 @@ static void compare_rules(struct comparing *x)
             add(x, "rule", text, "", (struct env_difference){.rule_number = x->p->rule_number[i]});
 
     for (const struct envfile_rule *r = wanted->rule; r < wanted->rule + wanted->n_rules; r++) {
+        look_at_hosts(x, r);
         if (x->err || has_rule(x, &x->p->is, text_of(x, r, text)))
             continue;
 
@@ -389,6 +440,9 @@ void env_print_differences(const struct envfile *f, const struct env_differences
     if (d->surplus_points)
         printf("%s: %u point(s) %s deleted\n", f->name, d->surplus_points,
                did ? "are" : "would be");
+    if (d->broken_rule[0])
+        printf("%s: its guests break the rule `%s`, until you or the mode `auto` migrate them\n",
+               f->name, d->broken_rule);
     if (d->other_bridge[0])
         printf("%s: its bridge is %s, the file says %s; that can't be changed\n", f->name,
                strcmp(d->other_bridge, "-") ? d->other_bridge : "its own", f->bridge);

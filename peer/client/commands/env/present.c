@@ -63,6 +63,8 @@ static int read_guests(struct cli_client *c, struct env_present *p)
         struct present_guest g = {.is_abroad = cli_get(row, "domain")};
         bool is_listed_twice = env_present_guest(p, cli_text(row, "uuid")); /* it migrates */
 
+        if (!g.is_abroad && !cli_is_true(row, "at_start") && cli_get(row, "vcpus"))
+            (void)cli_get_text(row, "host", g.host, sizeof g.host);
         if (!is_listed_twice && cli_text_is(row, "environment", p->is.name) &&
             cli_get_text(row, "name", g.name, sizeof g.name) &&
             !vi_id_parse(&g.uuid, cli_text(row, "uuid")))

@@ -7,6 +7,7 @@
 
 struct present_guest {
     char name[ENVFILE_NAME];
+    char host[ENVFILE_NAME]; /* where it runs; "": it is off or abroad */
     struct vi_id uuid;
     bool is_abroad, is_read;
     uint32_t value[ENVFILE_GUEST_KEYS]; /* once it is read */

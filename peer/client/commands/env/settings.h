@@ -17,11 +17,22 @@ struct env_difference {
     const struct envfile_of_guest *of_guest;
 };
 
+/* The parameter `rules` of `env.make`. */
+#define ENV_NODE_RULES 64
+struct env_node_rules {
+    unsigned n;
+    struct cli_param rule[ENV_NODE_RULES];
+    const char *word[ENV_NODE_RULES][2 + POLICY_RULE_GUESTS];
+    char host[ENV_NODE_RULES][ENVFILE_NAME];
+};
+
 struct env_differences {
     unsigned n;
     struct env_difference *all;
     char other_bridge[ENVFILE_TEXT]; /* which it has instead of the file's; "-": it has none */
     unsigned surplus_points;         /* that the file's `replica-keep` deletes */
+    struct env_node_rules of_nodes;
+    char broken_rule[ENVFILE_RULE_TEXT]; /* the first of the file's that running guests break */
 
     /* The first guest of a difference that no host has. */
     char unknown_guest[ENVFILE_NAME], silent_host[ENVFILE_NAME];

@@ -3,6 +3,7 @@
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "peer/base/amount.h"
 #include "peer/base/fail.h"
@@ -104,12 +105,64 @@ static const struct policy_rule *ruled_out(const struct provision *m, const stru
     return policy_rule_against(&v, &j->env, tag, host);
 }
 
+static bool names(const struct provision_rule *r, unsigned number)
+{
+    return memchr(r->number, (int)number, r->n);
+}
+
+/* Where that node is, or will be. NULL: that is open. */
+static const struct vi_id *host_of_node(const struct provision_job *j, unsigned number)
+{
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++)
+        if (t->number == number && t->placed)
+            return &t->host;
+    if (j->census.taken[number])
+        return &j->census.by[number].host;
+
+    for (const struct provision_rule *r = j->spec.rule; r < j->spec.rule + j->spec.n_rules; r++)
+        if (r->kind == POLICY_RULE_PIN && names(r, number))
+            return &r->host;
+    return NULL;
+}
+
+static bool breaks(const struct provision_job *j, const struct provision_rule *r, unsigned number,
+                   const struct vi_id *host)
+{
+    bool wants_same = r->kind == POLICY_RULE_PIN || r->kind == POLICY_RULE_TOGETHER;
+    if (!names(r, number))
+        return false;
+    if (!vi_id_is_zero(&r->host) && vi_id_equal(&r->host, host) != wants_same)
+        return true;
+
+    for (unsigned i = 0; i < r->n && r->kind != POLICY_RULE_PIN && r->kind != POLICY_RULE_NEVER;
+         i++) {
+        const struct vi_id *other = r->number[i] == number ? NULL : host_of_node(j, r->number[i]);
+        if (other && vi_id_equal(other, host) != wants_same)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the kind of the spec's rule that the guest would break there, or 0. `together` is only
+ * returned if it is the only one. */
+static unsigned kind_broken(const struct provision_job *j, const struct provision_item *t,
+                            const struct vi_id *host)
+{
+    unsigned kind = 0;
+
+    for (const struct provision_rule *r = j->spec.rule; r < j->spec.rule + j->spec.n_rules; r++)
+        if ((!kind || kind == POLICY_RULE_TOGETHER) && breaks(j, r, t->number, host))
+            kind = r->kind;
+    return kind;
+}
+
 /* Chooses a host for the guest. If there is none, returns false, and in `rule` the rule that keeps
  * it from a host with room, or "". */
 static bool place(const struct provision *m, struct provision_job *j, struct provision_item *t,
                   char rule[POLICY_RULE_TEXT])
 {
     struct provision_job_host *best = NULL;
+    bool best_parts = false;
     rule[0] = '\0';
     for (unsigned i = 0; i < j->n_hosts; i++) {
         struct provision_job_host *h = &j->host[i];
@@ -121,8 +174,15 @@ static bool place(const struct provision *m, struct provision_job *j, struct pro
             policy_rule_text(against, rule);
             continue;
         }
-        if (!best || is_preferred(j, t, h, best))
+
+        unsigned broken = kind_broken(j, t, &h->h.id);
+        bool parts = broken == POLICY_RULE_TOGETHER;
+        if (broken && !parts) {
+            snprintf(rule, POLICY_RULE_TEXT, "the file's rule `%s`", policy_rule_kind_text(broken));
+        } else if (!best || (parts == best_parts ? is_preferred(j, t, h, best) : best_parts)) {
             best = h;
+            best_parts = parts;
+        }
     }
     if (!best)
         return false;
@@ -262,7 +322,7 @@ static void number_in_blocks(const struct provision *m, struct provision_job *j)
         m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
     unsigned n = provision_count_nodes(j), host[PROVISION_GUESTS];
     struct provision_item *node = j->item + j->n - n;
-    if (r && r->n)
+    if ((r && r->n) || j->spec.n_rules)
         return;
 
     for (unsigned i = 0; i < n; i++)

@@ -22,6 +22,11 @@
 
 #define RUNNING "running"
 
+struct seen_guests {
+    struct roster_entry *all; /* from malloc(); each has only `id`, `env`, `name` and `state` */
+    unsigned n;
+};
+
 /* ---- the store ---- */
 
 static struct vi_id key_of(const struct vi_id *host, unsigned page)
@@ -33,7 +38,8 @@ static struct vi_id key_of(const struct vi_id *host, unsigned page)
     return key;
 }
 
-bool seen_on(struct daemon *d, const struct vi_id *host, struct seen_guests *out)
+/* False: this host has never had an answer of that one. */
+static bool seen_on(struct daemon *d, const struct vi_id *host, struct seen_guests *out)
 {
     struct roster_page p = {.more = true};
     uint8_t bytes[PAGE_BYTES];

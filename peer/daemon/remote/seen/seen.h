@@ -15,14 +15,7 @@ struct seen {
     vi_time lost_since; /* 0: no host abroad is missed */
 };
 
-struct seen_guests {
-    struct roster_entry *all; /* from malloc(); each has only `id`, `env`, `name` and `state` */
-    unsigned n;
-};
-
 void seen_turn(struct daemon *d, vi_time now);
-/* False: this host has never had an answer of that one. */
-bool seen_on(struct daemon *d, const struct vi_id *host, struct seen_guests *out);
 /* Adds `absent_guests` to the result of `guests.all`. */
 void seen_write(struct vi_writer *w, const struct roster *r);
 
