@@ -12,6 +12,7 @@
 #include "peer/base/file.h"
 #include "peer/client/commands/backup/internal.h"
 #include "peer/client/commands/guest/config.h"
+#include "peer/common/keeper/doubt.h"
 #include "xen/quiesce.h"
 
 #define MIGRATION_S 3600 /* a guest that migrates is waited for so long */
@@ -33,7 +34,9 @@ struct saving {
     bool is_point;
     struct named_point point;
     enum consistency consistency;
-    char not_frozen[CLI_TEXT_MAX]; /* why, if the guest has offered it */
+    char not_frozen[CLI_TEXT_MAX];              /* why, if the guest has offered it */
+    char image_path[MANIFEST_IMAGES][PATH_MAX]; /* "": the image is lost */
+    bool lacks_image;
 
     /* The disk that is coming. */
     unsigned disk;
@@ -198,22 +201,28 @@ static int copy_image(struct saving *s, int fd, uint64_t size, const struct mani
     return err;
 }
 
-/* Disks without a kernel are worth more than no backup. */
-static int put_image(struct saving *s, const struct manifest_image *image)
+static bool fetch_image(struct saving *s, const struct manifest_image *image, char path[PATH_MAX])
 {
-    char hash[CHECKSUM_TEXT], path[PATH_MAX];
+    char hash[CHECKSUM_TEXT];
     struct cli_client here;
-    struct stat st;
 
     sodium_bin2hex(hash, sizeof hash, image->hash, sizeof image->hash);
     cli_client_init(&here, s->c->path);
     bool fetched = backup_fetch_image(&here, s->a, hash, path);
     cli_disconnect(&here);
     if (!fetched) {
-        fprintf(stderr, "violin: warning: the backup lacks the image %.8s: %s\n", hash, here.error);
-        return 0;
+        fprintf(stderr, "violin: the backup lacks the image %.8s: %s\n", hash, here.error);
+        path[0] = '\0';
     }
+    return fetched;
+}
 
+static int put_image(struct saving *s, const struct manifest_image *image, const char *path)
+{
+    char hash[CHECKSUM_TEXT];
+    struct stat st;
+
+    sodium_bin2hex(hash, sizeof hash, image->hash, sizeof image->hash);
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     int err = fd < 0 || fstat(fd, &st) ? cli_fail("%s: %s", path, strerror(errno))
                                        : new_entry(s, MEMBER_IMAGE, hash, (uint64_t)st.st_size);
@@ -389,6 +398,24 @@ static int put_end(struct saving *s)
 
 /* ---- the command ---- */
 
+/* Disks without a kernel, or with doubts, are worth more than no backup. But they must not replace
+ * one that has neither flaw. */
+static int look_for_flaws(struct saving *s)
+{
+    for (unsigned i = 0; i < s->m.n_images; i++)
+        s->lacks_image |= !fetch_image(s, &s->m.image[i], s->image_path[i]);
+
+    bool is_doubtful = guest_has_doubt(s->m.guest.options);
+    if (is_doubtful)
+        fprintf(stderr,
+                "violin: warning: a disk of %s may be wrong, because it has differed from its "
+                "standby copy: see `violin status` on %s\n",
+                s->m.guest.name, s->host);
+    if (!s->lacks_image && !is_doubtful)
+        return 0;
+    return output_spare_former(&s->out, s->lacks_image ? ".incomplete" : ".doubtful");
+}
+
 static int save(struct saving *s, uint64_t room)
 {
     const struct cli_param *p = CLI_PARAM("guest", s->a->arg[0]);
@@ -396,13 +423,16 @@ static int save(struct saving *s, uint64_t room)
                           : order(s, CLI_PARAMS(*p, P_TEXT("without", s->a->without)), &s->m);
 
     if (!err)
+        err = look_for_flaws(s);
+    if (!err)
         err = open_archive(s);
     if (!err)
         err = put_file(s, MEMBER_MANIFEST, s->text, strlen(s->text));
     if (!err)
         err = put_own_file(s, p);
     for (unsigned i = 0; !err && i < s->m.n_images; i++)
-        err = put_image(s, &s->m.image[i]);
+        if (s->image_path[i][0])
+            err = put_image(s, &s->m.image[i], s->image_path[i]);
     if (!err)
         err = put_disks(s, room);
     if (!err)
@@ -431,6 +461,17 @@ static void report(const struct saving *s)
         cli_falls_short("%s", s->not_frozen);
 }
 
+static int fail_if_flawed(const struct saving *s)
+{
+    if (s->out.beside[0])
+        return cli_fail("%s stays as it is, and the new backup is %s", s->a->arg[1], s->out.path);
+    return s->lacks_image
+               ? cli_fail("the backup in %s isn't whole: add the lost image with `violin "
+                          "image add`, and repeat it",
+                          s->out.path)
+               : 0;
+}
+
 static int write_backup(struct saving *s, uint64_t room)
 {
     int err = output_open(&s->out, s->c, s->a->arg[1], s->a->force);
@@ -448,7 +489,8 @@ static int write_backup(struct saving *s, uint64_t room)
     if (s->archive)
         tar.write_free(s->archive);
 
-    if (!(err = attached_end(output_close(&s->out, err))))
+    err = output_close(&s->out, err);
+    if (!(err = attached_end(err ? err : fail_if_flawed(s))))
         report(s);
     json_decref(s->disks);
     return err;
@@ -491,9 +533,11 @@ static int do_backup(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option options[] = {
-    CLI_FLAG("force", 'F', force,
-             "Replace FILE once the new backup is whole. A disk of Violin's, and a device or file "
-             "that is in use, are refused."),
+    CLI_FLAG(
+        "force", 'F', force,
+        "Replace FILE once the new backup is whole. One that lacks an image becomes "
+        "FILE.incomplete instead, and one of a disk that may be wrong FILE.doubtful. A disk of "
+        "Violin's, and a device or file that is in use, are refused."),
     CLI_VALUE(
         "room", 0, "SIZE", room,
         "Reserve this much space in `disk-folder` for each disk, for what the guest overwrites "
@@ -517,6 +561,6 @@ const struct cli_command cli_backup_commands[] = {
          "GUEST@POINT writes one of this host's restore points instead, without the guest's host. "
          "Another domain's guest is GUEST@DOMAIN, and its point GUEST@DOMAIN@POINT.",
      .options = options,
-     .fails = "the backup isn't whole",
+     .fails = "the backup isn't whole, or hasn't replaced FILE",
      .ask = do_backup},
     {.name = NULL}};

@@ -64,9 +64,13 @@ struct output {
     const char *path;
     bool replaces;             /* what has that name at the end */
     char unfinished[PATH_MAX]; /* its name until it is whole; "": it is written in place */
+    bool has_former;           /* the file or device may have an earlier backup */
+    char beside[PATH_MAX];
 };
 /* These return 0, or an exit status with the reason printed. path may be "-". */
 int output_open(struct output *o, const struct cli_client *c, const char *path, bool replace);
+/* Before anything is written: spares an earlier backup, by giving this one's name the suffix. */
+int output_spare_former(struct output *o, const char *suffix);
 /* Ends it, and removes a file unless `status` is 0. Returns that, or a failure of its own. */
 int output_close(struct output *o, int status);
 /* For a signal's handler that ends the process. */

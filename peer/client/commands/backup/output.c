@@ -98,8 +98,8 @@ int output_open(struct output *o, const struct cli_client *c, const char *path, 
     if (exists && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)) && !replace)
         return cli_fail("%s exists: choose another name, or replace it with `--force`", path);
 
-    int err =
-        exists && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)) ? check_target(c, path, &st) : 0;
+    o->has_former = exists && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode));
+    int err = o->has_former ? check_target(c, path, &st) : 0;
     if (err)
         return err;
 
@@ -114,6 +114,19 @@ int output_open(struct output *o, const struct cli_client *c, const char *path, 
         o->fd = open_named(o);
     }
     return o->fd < 0 ? cli_fail("%s: %s", path, strerror(errno)) : 0;
+}
+
+int output_spare_former(struct output *o, const char *suffix)
+{
+    if (!o->has_former)
+        return 0;
+    if (!o->unfinished[0])
+        return cli_fail("%s stays as it is, since it may have a better backup: name a new file",
+                        o->path);
+
+    snprintf(o->beside, sizeof o->beside, "%s%s", o->path, suffix);
+    o->path = o->beside;
+    return 0;
 }
 
 /* NFS lacks RENAME_NOREPLACE, and some file systems lack links, too. */
