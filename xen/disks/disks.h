@@ -85,6 +85,7 @@ struct disk_info {
     uint64_t used;           /* sectors that this volume has mapped */
     unsigned snapshots;      /* the operator's */
     unsigned snapshots_kept; /* those of them that its standby copy has, too */
+    unsigned qcow2_snapshots; /* inside a true copy's file; no other copy ever gets them */
     enum disk_hold hold;
     /* when it became what it is now, in seconds since 1970; 0: not known */
     int64_t since;

@@ -170,7 +170,7 @@ static bool find_disk(struct sim *s, const char *name, struct vi_id *id, char *w
 
     if (name[0] != '/')
         return disk_host_named(s->disks, name, id);
-    if (disk_host_meet(s->disks, name, false, "file", id, &o))
+    if (disk_host_meet(s->disks, name, strstr(name, ".qcow2"), "file", id, &o))
         return !disk_host_claim(s->disks, id, why, cap);
     obstacles_first(&o, why, cap);
     return false;

@@ -93,6 +93,12 @@ static int look_up_snapshots(struct cli_client *c, const struct args *a, void *u
 
     for (const msgpack_object *snapshot = NULL; cli_each(cli_get(&r, "snapshots"), &snapshot);)
         vi_text_item(names, sizeof names, ", ", "%s", cli_text(snapshot, "name"));
+
+    const msgpack_object *guest = cli_peek(c, "guest.details", CLI_PARAM("guest", a->arg[0]));
+    for (const msgpack_object *disk = NULL; cli_each(cli_get(guest, "disks"), &disk);)
+        if (cli_get(disk, "qcow2_snapshots"))
+            vi_text_item(names, sizeof names, ", ", "those in the qcow2 file of %s",
+                         cli_text(disk, "vdev"));
     if (names[0])
         vi_text_add(loss, CLI_LOSS_MAX, "this deletes the snapshots of %s (%s)", a->arg[0], names);
     return CLI_OK;

@@ -187,7 +187,7 @@ const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(disk_info, capacity, DISK_SECTORS_MAX),
     F_CLAMPED(disk_info, since, INT64_MAX),
     F_UINT(disk_info, hold, DISK_OWN_FAILED),
-    F_OPTIONAL(F_ANY(disk_info, snapshots_kept))));
+    F_OPTIONAL(F_ANY(disk_info, snapshots_kept), F_OPTIONAL(F_ANY(disk_info, qcow2_snapshots)))));
 
 const struct codec link_snap = CODEC(disk_snap, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(disk_snap, disk),

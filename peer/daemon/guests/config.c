@@ -128,6 +128,8 @@ static void write_disk(struct daemon *d, struct vi_writer *w, const struct hv_di
     put_bool(w, "writable", !k->readonly);
     if (copy || image)
         put_uint(w, "size", copy ? copy->record.sectors * DISK_SECTOR : image->size);
+    if (copy && copy->qcow2_snapshots)
+        put_uint(w, "qcow2_snapshots", copy->qcow2_snapshots);
     vi_close(w);
 }
 

@@ -208,6 +208,11 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
     const char *host = net_member_name(b->d, &b->peer);
     struct disk_demand demand;
 
+    if (here->qcow2_snapshots && !b->wish.drops_snapshots) {
+        places_refused(b->d, &b->guest, &b->peer, "the snapshots in its qcow2 file can't migrate");
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "disk %s is a qcow2 file, so " HOST_HAS_SNAPSHOTS,
+                       k->name);
+    }
     if (!here->snapshots || b->wish.drops_snapshots)
         return 0;
     if (!net_is_member(b->d, &b->peer))

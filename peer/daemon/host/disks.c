@@ -280,7 +280,7 @@ bool host_has_snapshots(const struct daemon *d, const struct hv_disk *disks, uns
     for (unsigned i = 0; i < n; i++) {
         const struct disk_info *k =
             disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &disks[i].id) : NULL;
-        if (k && k->snapshots)
+        if (k && (k->snapshots || k->qcow2_snapshots))
             return true;
     }
     return false;
@@ -288,5 +288,5 @@ bool host_has_snapshots(const struct daemon *d, const struct hv_disk *disks, uns
 
 bool host_standby_lacks_snapshots(const struct disk_info *k)
 {
-    return k && k->hold == DISK_HELD && k->snapshots_kept < k->snapshots;
+    return k && k->hold == DISK_HELD && (k->snapshots_kept < k->snapshots || k->qcow2_snapshots);
 }

@@ -158,8 +158,11 @@ static void list_work(struct disk_job *j)
     }
 
     disk_found_list(j);
-    for (unsigned i = 0; i < j->n; i++)
-        wish_for(h, &j->list[i]);
+    for (struct disk_info *d = j->list; d < j->list + j->n; d++) {
+        wish_for(h, d);
+        if (d->record.kind == DISK_TRUE && disk_is_qcow2(&d->record))
+            d->qcow2_snapshots = home_qcow2_snapshots(d->record.below);
+    }
     add_demands(j);
 }
 

@@ -109,14 +109,33 @@ struct qcow2_head {
     uint64_t backing_at;
     uint32_t backing_len, cluster_bits;
     uint64_t bytes;
+    uint8_t encryption_and_tables[28];
+    uint32_t snapshots;
 };
+
+static bool read_qcow2_head(int fd, struct qcow2_head *head)
+{
+    return file_read_all_at(fd, head, sizeof *head, 0) &&
+           !memcmp(head->magic, QCOW2_MAGIC, sizeof head->magic);
+}
+
+unsigned home_qcow2_snapshots(const char *path)
+{
+    struct qcow2_head head;
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0)
+        return 0;
+
+    unsigned n = read_qcow2_head(fd, &head) ? be32toh(head.snapshots) : 0;
+    close(fd);
+    return n;
+}
 
 static int measure_qcow2(int fd, const struct stat *st, uint64_t *sectors, uint64_t *used)
 {
     struct qcow2_head head;
 
-    if (!file_read_all_at(fd, &head, sizeof head, 0) ||
-        memcmp(head.magic, QCOW2_MAGIC, sizeof head.magic) != 0)
+    if (!read_qcow2_head(fd, &head))
         return VI_EINVAL;
     *sectors = be64toh(head.bytes) / DISK_SECTOR;
     *used = head.backing_at ? *sectors : (uint64_t)st->st_blocks;

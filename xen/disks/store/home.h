@@ -85,6 +85,8 @@ bool home_of_path(struct disk_home *h, const char *path, bool qcow2);
 int home_allowed(const struct disk_home *h, const struct home_entries *entries);
 /* The size that a guest sees, and how much of it takes room; both in sectors. */
 int home_measure(enum home_kind kind, const char *path, uint64_t *sectors, uint64_t *used);
+/* How many internal snapshots the file has. */
+unsigned home_qcow2_snapshots(const char *path);
 /* False for a thin volume that isn't fully mapped, in a pool that doesn't zero new chunks. */
 bool home_keeps_zeros(const char *path);
 /* Of a volume, or of a file that may still be missing. */
