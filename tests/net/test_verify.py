@@ -122,9 +122,10 @@ def the_periodic_pass_warns():
     Path(owner.conf).write_text(settings)
     owner.stop()
     owner.start()
-    wait_for("it is remembered", lambda: warns_of("3141632-3145727"))
+    wait_for("it is remembered", lambda: "former copies differed in bytes 3141632-3145727" in str(owner.status()), 120)
     owner.violin("env", "unprotect", "db")
-    wait_for("there is no standby copy to warn of", lambda: not warns_of(""), 120)
+    owner.order("disk", "verify", "data", "--accept")
+    assert "differ" not in str(owner.status())
 
 
 @test

@@ -13,7 +13,7 @@
 
 struct guest_doubt {
     char vdev[16];
-    uint32_t finder; /* stands for the primary copy that it was found on */
+    uint32_t finder; /* stands for the standby copy that it was found with */
     unsigned n;      /* at least one */
     struct disk_range at[DOUBT_RANGES];
 };

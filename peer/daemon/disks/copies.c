@@ -4,6 +4,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/disks/verify/verify.h"
 #include "peer/daemon/provision/deleted.h"
 
 int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
@@ -23,9 +24,14 @@ int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t
                    : DISKCOPY_REMOVED;
     k = host_disk(d, &q.disk);
     if (k && !k->missing && !k->replaced)
-        c = (struct diskcopy){
-            true,     k->record.kind,        k->record.generation,
-            k->since, disks_is_displaced(k), k->partial && k->record.kind == DISK_OLD};
+        c = (struct diskcopy){.here = true,
+                              .kind = k->record.kind,
+                              .generation = k->record.generation,
+                              .since = k->since,
+                              .displaced = disks_is_displaced(k),
+                              .partial = k->partial && k->record.kind == DISK_OLD};
+    if (c.here && c.kind == DISK_TRUE)
+        verify_name_disputed(d, &q.disk, &c);
     if (q.restored && c.here && c.kind == DISK_OLD && !disks_tell_worth(d, &q.disk, DISK_IS_ORPHAN))
         return VI_EAGAIN;
     return diskcopy_encode(&c, out);

@@ -16,7 +16,8 @@ const struct codec diskcopy_codec = CODEC(diskcopy, DISKCOPY_MAX, F_TUPLE(
         F_UINT(diskcopy, kind, DISK_STANDBY),
         F_ANY(diskcopy, generation),
         F_UINT(diskcopy, since, LATEST),
-        F_OPTIONAL(F_BOOL(diskcopy, displaced), F_OPTIONAL(F_BOOL(diskcopy, partial)))))));
+        F_OPTIONAL(F_BOOL(diskcopy, displaced), F_OPTIONAL(F_BOOL(diskcopy, partial),
+            F_OPTIONAL(F_LIST(diskcopy, disputed, n_disputed, F_ANY(diskcopy, disputed[0])))))))));
 /* clang-format on */
 
 int diskcopy_ask(const struct vi_id *disk, uint8_t out[DISKCOPY_MAX])

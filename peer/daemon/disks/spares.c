@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/disks/verify/verify.h"
 #include "peer/daemon/provision/deleted.h"
 
 #define TELLING_MAX   32 /* requests that the agent hasn't answered */
@@ -54,7 +55,8 @@ static bool take_answer(void *state, unsigned host, int err, const uint8_t *body
     struct search *q = state;
     struct diskcopy c;
 
-    if (!err && !decode_as(diskcopy, &c, body, len) && disks_supersedes(&c, &q->old))
+    if (!err && !decode_as(diskcopy, &c, body, len) && disks_supersedes(&c, &q->old) &&
+        !verify_keep_if_disputed(q->d, &q->old.id, &c))
         q->found = q->roll.host[host].id;
     q->deleted |= err == DISKCOPY_DELETED;
     return false;

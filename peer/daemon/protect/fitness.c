@@ -87,12 +87,9 @@ static enum survive_fitness under_way(const struct protected_guest *pg, char why
 /* The standby copy would be built on it. */
 static bool has_differing_copy(const struct daemon *d, const struct standby_disks *disks)
 {
-    for (unsigned i = 0; i < disks->n; i++) {
-        const struct disk_info *k = host_disk(d, &disks->disk[i].id);
-
-        if (k && k->record.kind != DISK_STANDBY && verify_differs(d, &k->record.id))
+    for (unsigned i = 0; i < disks->n; i++)
+        if (verify_differs(d, &disks->disk[i].id))
             return true;
-    }
     return false;
 }
 
@@ -105,7 +102,7 @@ static enum survive_fitness has_disks(struct protected_guest *pg, bool listed,
 
     if (!listed && !pg->inherited) {
         if (has_differing_copy(pg->d, &disks))
-            return say(why, SURVIVE_GETTING_READY, "it sets its former copy of the disks aside");
+            return say(why, SURVIVE_GETTING_READY, PROTECT_SETS_ASIDE);
         if (!pg->prepared && may_step(pg) && !protected_shares_disk(pg))
             protected_prepare(pg);
         if (!pg->prepared || !standby_has(pg->d, &disks, &pg->copy))

@@ -11,7 +11,8 @@
 #include "xen/storage_id.h"
 
 /* If the agent needs longer for a step, another host should stand by. */
-#define PROTECT_STEP_MOST (30 * VI_SEC)
+#define PROTECT_STEP_MOST  (30 * VI_SEC)
+#define PROTECT_SETS_ASIDE "it sets its former copy of the disks aside"
 
 /* A guest that this host protects, is about to, or stands by for. Callbacks get a pointer to it, so
  * it stays while `busy` or `working`. */

@@ -12,6 +12,7 @@
 
 #include "peer/base/text.h"
 #include "peer/daemon/disks/disks.h"
+#include "peer/daemon/disks/verify/verify.h"
 
 #define COMPARE_SOON  (2 * VI_SEC)
 #define COMPARE_AGAIN VI_MIN /* an array may lose a drive */
@@ -152,6 +153,11 @@ static void on_generation(void *arg, int err, const uint8_t *body, size_t len)
     }
 
     bool is_told = !err && !decode_as(diskcopy, &c, body, len) && c.here && c.kind == DISK_TRUE;
+    if (is_told && verify_keep_if_disputed(pg->d, &pg->recipe.disk[pg->n_generations].id, &c)) {
+        protected_step_ended(pg, VI_EAGAIN, PROTECT_SETS_ASIDE);
+        return;
+    }
+
     pg->busy = false;
     pg->generations[pg->n_generations++] = is_told ? c.generation : 0;
     learn_generations(pg);

@@ -42,6 +42,15 @@ struct mirror_disk *mirror_disk(struct mirror *m, const struct vi_id *id)
     return NULL;
 }
 
+struct vi_id standby_copy_of(const struct daemon *d, const struct vi_id *disk)
+{
+    struct mirror *m;
+    LIST_FOREACH (m, &d->standby->mirrors, link)
+        if (!m->forgotten && m->source && !m->succeeds && mirror_disk(m, disk))
+            return m->copy;
+    return (struct vi_id){0};
+}
+
 static void on_listed(void *arg, int err)
 {
     struct mirror *m = arg;

@@ -51,6 +51,8 @@ void standby_switch(struct daemon *d, const struct standby_disks *disks, const s
 void standby_figures(const struct daemon *d, const struct vi_id *copy, struct standby_figures *out);
 /* From standby_mirror() until standby_unmirror(), also while the mirror is broken. */
 bool standby_is_mirrored(const struct daemon *d, const struct vi_id *guest);
+/* The standby copy that the disk is mirrored to, or last was. Zero: it has no mirror. */
+struct vi_id standby_copy_of(const struct daemon *d, const struct vi_id *disk);
 /* Has the guest's own copy of a disk failed under its mirror? Its writes wait then, too. */
 bool standby_own_failed(const struct daemon *d, const struct vi_id *guest);
 /* Ends the guest's mirrors, and whatever an earlier process has left on these disks. Writes go on

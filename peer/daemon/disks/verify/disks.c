@@ -9,6 +9,7 @@
 #include "peer/base/text.h"
 #include "peer/daemon/envs/envs.h"
 #include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/standby/standby.h"
 #include "policy/survive/survive.h"
 
 /* Each new text of a warning is an event, and a pass may find more ranges all the time. */
@@ -189,44 +190,81 @@ static void warn(struct daemon *d, vi_time now)
     daemon_warn(d, WARN_DIFFERS, "%s", text);
 }
 
-/* Its guest has failed over, so this may be the only right copy. */
+/* Its guest has failed over or migrated, so this may be the only right copy. */
 static bool is_former_primary(const struct daemon *d, const struct verified_disk *v,
                               const struct disk_info *k)
 {
-    struct handover_view migration;
-
     if (!k || !v->ledger.differences.n || vi_id_is_zero(&v->ledger.guest))
         return false;
-    if (k->record.kind == DISK_OLD)
-        return !handover_find(d->handovers, &k->record.by, &migration);
-    return k->record.kind == DISK_TRUE && !host_owns(d, &v->ledger.guest);
+    return k->record.kind != DISK_TRUE || !host_owns(d, &v->ledger.guest);
 }
 
 static void on_set_aside(void *daemon, int err, const char *detail)
 {
     if (err && err != VI_ECANCELED)
-        vi_log(VI_LOG_WARN, "disk", "a former primary copy can't be set aside yet: %s", detail);
+        vi_log(VI_LOG_WARN, "disk", "a copy that differs can't be set aside yet: %s", detail);
     if (err != VI_ECANCELED)
         host_disks_changed(daemon);
 }
 
-/* With an id of its own it neither gives way, nor does a new standby copy overwrite it. */
-static void set_aside(struct daemon *d, struct verified_disk *v, const struct disk_info *k,
-                      vi_time now)
+/* With an id of its own it neither gives way, nor does a new standby copy overwrite it. A standby
+ * copy becomes a stale one first, so this must be repeated. */
+static void set_aside(struct daemon *d, const struct disk_info *k)
 {
+    const struct standby_disks one = {.n = 1, .disk = {{.id = k->record.id}}};
     struct disks *agent = host_disks(d)->ops;
 
-    if (k->record.kind != DISK_OLD || now < v->retry_at)
+    if (k->record.kind == DISK_STANDBY)
+        standby_discard(d, &one, on_set_aside, d);
+    if (k->record.kind != DISK_OLD)
         return;
 
-    if (!v->is_set_aside)
-        daemon_record(d, EVENT_OF_DISK, k->record.name,
-                      "the former primary copy of disk %s differs from the present one, and stays "
-                      "as a stale copy: see `violin disk list`",
-                      k->record.name);
-    v->is_set_aside = true;
+    daemon_record(d, EVENT_OF_DISK, k->record.name,
+                  "this host's copy of disk %s has differed from the present primary copy, and "
+                  "stays as a stale one: see `violin disk list`",
+                  k->record.name);
+    (void)agent->ops->set_worth(agent, &k->record.id, DISK_IS_ORPHAN, on_set_aside, d);
+}
+
+static void keep_former_primary(struct daemon *d, struct verified_disk *v,
+                                const struct disk_info *k, vi_time now)
+{
+    if (k->record.kind == DISK_TRUE || now < v->retry_at || host_is_moving(d, &v->ledger.guest))
+        return;
+
     v->retry_at = now + SET_ASIDE_AGAIN;
-    (void)agent->ops->set_worth(agent, &v->id, DISK_IS_ORPHAN, on_set_aside, d);
+    set_aside(d, k);
+}
+
+bool verify_keep_if_disputed(struct daemon *d, const struct vi_id *disk,
+                             const struct diskcopy *primary)
+{
+    const struct disk_info *k = host_disk(d, disk);
+
+    for (unsigned i = 0; k && i < primary->n_disputed; i++)
+        if (primary->disputed[i] == doubts_finder(disk, &k->record.by)) {
+            set_aside(d, k);
+            return true;
+        }
+    return false;
+}
+
+/* A new standby copy is made from the primary one, right or wrong. So its being equal proves
+ * nothing, and the differences go on as an inherited doubt. */
+void verify_follow_standby(struct daemon *d, struct verified_disk *v)
+{
+    const struct vi_id copy = standby_copy_of(d, &v->id);
+
+    if (vi_id_is_zero(&copy) || vi_id_equal(&copy, &v->ledger.standby))
+        return;
+
+    if (v->ledger.differences.n) {
+        doubts_publish(d);
+        v->store_at = daemon_now();
+        d->verifying->next_warning = 0;
+    }
+    v->ledger.differences.n = 0;
+    v->ledger.standby = copy;
 }
 
 static void note_guest(const struct daemon *d, struct verified_disk *v, vi_time now)
@@ -242,19 +280,20 @@ static void note_guest(const struct daemon *d, struct verified_disk *v, vi_time 
 
 void verify_review(struct daemon *d, vi_time now)
 {
+    doubts_publish(d); /* before any ledger is forgotten */
     for (struct verified_disk *v = LIST_FIRST(&d->verifying->disks), *next; v; v = next) {
         const struct disk_info *k = host_disk(d, &v->id);
 
         next = LIST_NEXT(v, link);
         note_guest(d, v, now);
+        verify_follow_standby(d, v);
         if (is_former_primary(d, v, k))
-            set_aside(d, v, k, now);
+            keep_former_primary(d, v, k, now);
         else if (!verify_is_protected(d, k) || k->record.generation != v->ledger.generation)
             forget(d, v, k);
         else if (v->store_at && now >= v->store_at)
             store(d, v, now);
     }
     add_new(d, now);
-    doubts_publish(d);
     warn(d, now);
 }

@@ -1,26 +1,23 @@
 /* Lets a known difference follow its guest: see peer/common/keeper/doubt.h.
  *
- * While the primary copy is the one that the difference was found on, the doubt just repeats the
- * ledger, and ends with a repair. After a failover or a migration nobody can compare the two copies
+ * While the disk has both copies that were compared, the doubt just repeats the ledger, and ends
+ * with a repair. After a failover, a migration or a new standby copy, nobody can compare those two
  * any more. The doubt is *inherited* then, and only an operator ends it. */
 #include "peer/daemon/disks/verify/internal.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "peer/base/text.h"
 #include "peer/common/keeper/doubt.h"
 
-static uint32_t finder_of(const struct daemon *d, const struct disk_info *k)
+uint32_t doubts_finder(const struct vi_id *disk, const struct vi_id *standby_copy)
 {
-    struct vi_id place, copy;
-    uint32_t finder;
+    struct vi_id id;
 
-    vi_id_hash(&place, "violin disk of a host", k->record.id.b, VI_ID_SIZE, d->me.id.b, VI_ID_SIZE);
-    vi_id_hash(&copy, "violin primary copy", place.b, VI_ID_SIZE, &k->record.generation,
-               sizeof k->record.generation);
-    memcpy(&finder, copy.b, sizeof finder);
-    return finder;
+    vi_id_hash(&id, "violin standby copy", disk->b, VI_ID_SIZE, standby_copy->b, VI_ID_SIZE);
+    return (uint32_t)id.b[0] << 24 | (uint32_t)id.b[1] << 16 | (uint32_t)id.b[2] << 8 | id.b[3];
 }
 
 /* Most guests have none, and needn't be decoded. */
@@ -36,8 +33,11 @@ static const struct disk_info *heir_of(const struct daemon *d, const struct hv_d
 {
     const struct hv_disk *listed = guest_disk_by_vdev(desc->disks, desc->n_disks, doubt->vdev);
     const struct disk_info *k = listed ? host_disk(d, &listed->id) : NULL;
+    const struct verified_disk *v = k ? verify_find(d, &listed->id) : NULL;
+    bool has_both_copies = v && v->ledger.generation == k->record.generation &&
+                           doubt->finder == doubts_finder(&v->id, &v->ledger.standby);
 
-    return k && finder_of(d, k) != doubt->finder ? k : NULL;
+    return has_both_copies ? NULL : k;
 }
 
 /* ---- changing */
@@ -47,11 +47,12 @@ static void add_own(const struct daemon *d, struct hv_description *desc, const s
     const struct verified_disk *v = verify_find(d, &disk->id);
     const struct disk_info *k = host_disk(d, &disk->id);
 
-    if (disk->kind != HV_DISK_MOVABLE || !v || !k || !v->ledger.differences.n)
+    if (disk->kind != HV_DISK_MOVABLE || !v || !k || !v->ledger.differences.n ||
+        v->ledger.generation != k->record.generation)
         return;
 
     struct verify_ranges ranges = v->ledger.differences;
-    struct guest_doubt doubt = {.finder = finder_of(d, k)};
+    struct guest_doubt doubt = {.finder = doubts_finder(&v->id, &v->ledger.standby)};
 
     snprintf(doubt.vdev, sizeof doubt.vdev, "%s", disk->vdev);
     verify_ranges_limit(&ranges, DOUBT_RANGES);
@@ -159,6 +160,27 @@ bool doubts_of_disk(const struct daemon *d, const struct vi_id *disk, struct ver
     struct found_guest user;
 
     return host_find_by_disk(d, disk, &user) && find_inherited(d, user.kept, disk, out);
+}
+
+/* The latest doubts come last, and their copies are the least likely to be set aside already. */
+void verify_name_disputed(const struct daemon *d, const struct vi_id *disk, struct diskcopy *out)
+{
+    struct hv_description desc;
+    struct guest_doubt doubt;
+    struct found_guest user;
+    unsigned n = 0;
+
+    if (!host_find_by_disk(d, disk, &user) || !user.kept || !mentions_doubt(user.kept) ||
+        !guest_described(&user.kept->is, &desc))
+        return;
+
+    for (size_t pos = 0; guest_doubt_next(desc.options, &pos, &doubt);) {
+        const struct hv_disk *listed = guest_disk_by_vdev(desc.disks, desc.n_disks, doubt.vdev);
+
+        if (listed && vi_id_equal(&listed->id, disk))
+            out->disputed[n++ % DISKCOPY_DISPUTED] = doubt.finder;
+    }
+    out->n_disputed = MIN(n, DISKCOPY_DISPUTED);
 }
 
 unsigned doubts_describe(const struct daemon *d, char out[WARNING_TEXT])

@@ -16,7 +16,6 @@ struct verified_disk {
     struct verify_ledger ledger;
     vi_time store_at; /* 0: the store has the ledger */
     vi_time retry_at; /* after a periodic pass that has failed, or the order to set it aside */
-    bool is_set_aside;
 };
 
 struct verify_pass {
@@ -24,6 +23,7 @@ struct verify_pass {
     struct vi_id id, disk, guest;
     char name[DISK_NAME];
     uint64_t generation;
+    struct vi_id standby; /* the copy that its present piece is compared with */
     enum verify_side wrong;
     uint64_t first, next, end; /* sectors */
     bool covers_all;
@@ -49,11 +49,14 @@ struct verifying {
 struct verified_disk *verify_find(const struct daemon *d, const struct vi_id *disk);
 /* Is it a primary copy that has a standby copy, or is to get one? */
 bool verify_is_protected(struct daemon *d, const struct disk_info *k);
+/* Call this before a comparison: a ledger is about one standby copy. */
+void verify_follow_standby(struct daemon *d, struct verified_disk *v);
 /* Follows the host's list of disks, stores ledgers that are due, and warns. */
 void verify_review(struct daemon *d, vi_time now);
 void verify_describe(const char *disk, const struct verify_ranges *r, char out[WARNING_TEXT]);
 
 /* doubts.c */
+uint32_t doubts_finder(const struct vi_id *disk, const struct vi_id *standby_copy);
 /* Gives the guests' descriptions what the ledgers say. */
 void doubts_publish(struct daemon *d);
 /* Returns how many disks are doubtful, and describes the first one. */

@@ -24,7 +24,7 @@ const struct codec verify_ledger_codec = CODEC(verify_ledger, VERIFY_RECORD_MAX,
         F_UINT(verify_ledger, differences.at[0].range.first, DISK_SECTORS_MAX),
         F_RANGE(verify_ledger, differences.at[0].range.sectors, 1, DISK_SECTORS_MAX),
         F_UINT(verify_ledger, differences.at[0].unreadable, VERIFY_BOTH))),
-    F_OPTIONAL(F_BYTES(verify_ledger, guest)),
+    F_OPTIONAL(F_BYTES(verify_ledger, guest), F_OPTIONAL(F_BYTES(verify_ledger, standby))),
     F_LATER));
 /* clang-format on */
 

@@ -32,7 +32,8 @@ struct verify_ledger {
     vi_time passed_at;   /* the end of the latest pass over all of it; 0: there was none */
     uint64_t position;   /* the sector at which the periodic pass goes on; 0: it hasn't begun */
     struct verify_ranges differences;
-    struct vi_id guest; /* that has the disk; only known with differences */
+    struct vi_id guest;   /* that has the disk; only known with differences */
+    struct vi_id standby; /* the copy that the differences are about */
 };
 
 extern const struct codec verify_ledger_codec;

@@ -138,6 +138,8 @@ static void on_piece(void *pass, int err, const char *detail, const struct verif
     p->again = now + ASK_AGAIN;
     if (p->d->stopping || !v || err == VI_EAGAIN || err == VI_EFULL)
         return;
+    if (!vi_id_equal(&p->standby, &v->ledger.standby)) /* either copy may have been compared */
+        return;
 
     if (err == VI_ESTATE && !p->give_up_at)
         p->give_up_at = now + STANDBY_WAIT;
@@ -162,6 +164,8 @@ static void ask(struct verify_pass *p)
     const uint64_t most = is_periodic(p) ? PERIODIC_PIECE : VERIFY_PIECE_MOST;
     const struct verify_order order = {{p->next, MIN(most, p->end - p->next)}, p->wrong};
 
+    verify_follow_standby(p->d, disk_of(p));
+    p->standby = disk_of(p)->ledger.standby;
     p->asking = !agent->ops->verify(agent, &p->disk, &order, on_piece, p);
 }
 

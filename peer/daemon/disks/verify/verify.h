@@ -3,6 +3,7 @@
 #ifndef PEER_VERIFY_VERIFY_H
 #define PEER_VERIFY_VERIFY_H
 
+#include "peer/daemon/disks/copy_wire.h"
 #include "peer/daemon/host/host.h"
 
 /* Methods of the control socket. */
@@ -13,8 +14,14 @@ void verify_do_accept(struct daemon *d, struct rpc_call *call);
 /* Is the disk known to differ from its standby copy? */
 bool verify_differs(const struct daemon *d, const struct vi_id *disk);
 bool verify_guest_differs(const struct daemon *d, const struct vi_id *guest);
-/* Has it got another primary copy since one was known to differ, and has nobody accepted that? */
+/* Have former copies of one of its disks differed, and has nobody accepted that? */
 bool verify_guest_is_doubtful(const struct daemon *d, const struct vi_id *guest);
+/* At the primary copy: fills in `disputed`. */
+void verify_name_disputed(const struct daemon *d, const struct vi_id *disk, struct diskcopy *out);
+/* At a former standby: does that answer name this host's copy? It may be the only right one then,
+ * and this begins to set it aside. */
+bool verify_keep_if_disputed(struct daemon *d, const struct vi_id *disk,
+                             const struct diskcopy *primary);
 /* Adds what is known of the disk to an open map. */
 void verify_write_disk(const struct daemon *d, struct vi_writer *w, const struct vi_id *disk);
 
