@@ -109,6 +109,26 @@ static unsigned empty_last(const struct policy *p, struct guest_state *g, unsign
     return kept;
 }
 
+/* Only a shortage or a rule sends a guest to its only replica, and only if no other host takes it.
+ */
+static unsigned receiver_last(const struct policy *p, struct guest_state *g, unsigned *fit,
+                              unsigned n)
+{
+    const struct choosing *c = &p->choosing;
+    bool must_leave = c->for_cpu || c->for_memory || !strncmp(c->mends, "rule ", strlen("rule "));
+    unsigned kept = 0;
+
+    if (must_leave && (n == 1 || g->asked_in_vain))
+        return n;
+    for (unsigned i = 0; i < n; i++) {
+        if (policy_receives(g, &p->peers[fit[i]].id))
+            policy_note(g, &p->peers[fit[i]].id, "it has the guest's only replica");
+        else
+            fit[kept++] = fit[i];
+    }
+    return kept;
+}
+
 /* Looks at some random hosts, and at those with guests of the same environment, because the guest
  * may belong there or talk with them. With placement "pack" it looks at all, because only a few
  * hosts have guests. */
@@ -206,7 +226,7 @@ static unsigned fitting(struct policy *p, vi_time now, struct guest_state *g,
         else
             fit[n++] = i;
     }
-    return empty_last(p, g, fit, n);
+    return empty_last(p, g, fit, receiver_last(p, g, fit, n));
 }
 
 /* Returns which of the hosts that fit is asked in any case, or n for none: where the guest's
@@ -462,7 +482,8 @@ void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev)
                 c->utilisation[i] = policy_utilisation(&l, &c->needs);
                 c->served[i] = job_is_busy(g) ? compare_there(p, g, &l) : 1;
                 c->outlook[i] = compare_outlook(p, g, &l);
-                c->lacks[i] = ev->lacks > 0 || ev->lacks_kb > 0 || slow;
+                c->lacks[i] =
+                    ev->lacks > 0 || ev->lacks_kb > 0 || slow || policy_receives(g, &ev->peer);
                 policy_note(g, &ev->peer,
                             ev->lacks ? "it would fit, but would have to fetch images first"
                             : ev->lacks_kb

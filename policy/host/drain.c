@@ -182,6 +182,8 @@ static int destination(struct policy *p, vi_time now, const struct rush *r, stru
             best = (int)i;
         }
     }
+    if (best >= 0 && waits && !r && policy_receives(g, &p->peers[best].id))
+        best = -1; /* a better host is only busy */
     if (best >= 0)
         policy_note(g, &p->peers[best].id,
                     policy_swaps(g, &p->peers[best].id) ? "chosen: it has the standby copy"

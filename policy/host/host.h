@@ -122,13 +122,14 @@ struct policy_guest {
      * Load is no reason for that. Zero: there is no such host now. */
     bool has_standby;
     struct vi_id swaps_with;
-    uint64_t disk_kb;  /* the data on its disks that migrate with it, without holes */
-    uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
-    double pause_s;    /* its expected downtime, if that grows with its memory; else 0 */
-    vi_time max_pause; /* its environment's, instead of the host's; 0: that has none */
-    bool hosts_own;    /* this domain's operators have started it, so it is no visitor */
-    bool by_order;     /* only an order or a drain migrates it, for the reason in why_not */
-    bool has_turn;     /* it is a node of a job, which moves as a whole (policy/turns/) */
+    struct vi_id receiver; /* has its only replica, so it goes there last; zero: there is none */
+    uint64_t disk_kb;      /* the data on its disks that migrate with it, without holes */
+    uint64_t extra_kb;     /* memory that a host needs for it in addition to its own */
+    double pause_s;        /* its expected downtime, if that grows with its memory; else 0 */
+    vi_time max_pause;     /* its environment's, instead of the host's; 0: that has none */
+    bool hosts_own;        /* this domain's operators have started it, so it is no visitor */
+    bool by_order;         /* only an order or a drain migrates it, for the reason in why_not */
+    bool has_turn;         /* it is a node of a job, which moves as a whole (policy/turns/) */
     char why_not[96];
 };
 
@@ -180,6 +181,7 @@ struct policy_snapshot {
     unsigned n_unmanaged;
     uint32_t dom0_weight, dom0_own_weight; /* 0: not known, so they stay */
     uint64_t cpu, tsc;                     /* for the summary, see struct policy_load */
+    bool has_pool;                         /* the same */
     struct vi_id self;                     /* this host's id, which rules may name */
     /* The rules of environments that have guests here, and where their guests on other hosts
      * are. */
@@ -214,6 +216,7 @@ struct policy_load {
     bool drained;  /* it is empty */
     bool paused;   /* an operator has paused its policy */
     bool packs;    /* placement "pack" */
+    bool has_pool; /* so a standby copy there keeps snapshots; the policy only passes this on */
     /* It has observed its guests long enough (policy/host/forecast.c): the next two fields are
      * valid. */
     bool lasting_known;

@@ -262,7 +262,7 @@ struct choosing {
     double talk[PROBES];         /* bytes per second that the guest exchanges with guests there */
     unsigned companions[PROBES]; /* guests there that it should be together with */
     /* some of the guest's images are missing there, or there is no old copy of a disk, or it would
-     * read the time more slowly */
+     * read the time more slowly, or be beside its only replica */
     bool lacks[PROBES];
     vi_time until;
 };
@@ -607,6 +607,8 @@ double policy_order_rank(const struct guest_state *g, const struct policy_peer *
                          const struct policy_needs *n);
 /* Would it find its disks on that host? NULL stands for the host to which balancing may send it. */
 bool policy_swaps(const struct guest_state *g, const struct vi_id *host);
+/* Has that host the guest's only replica? One lost pool would take both there. */
+bool policy_receives(const struct guest_state *g, const struct vi_id *host);
 void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
                   const struct guest_state *hungry, const struct vi_id *only, const char *mends);
 /* The same as a precaution. */

@@ -68,6 +68,11 @@ bool policy_swaps(const struct guest_state *g, const struct vi_id *host)
     return !vi_id_is_zero(&g->in.swaps_with) && (!host || vi_id_equal(host, &g->in.swaps_with));
 }
 
+bool policy_receives(const struct guest_state *g, const struct vi_id *host)
+{
+    return !vi_id_is_zero(&g->in.receiver) && vi_id_equal(host, &g->in.receiver);
+}
+
 const struct vi_id *policy_only_to(const struct guest_state *g)
 {
     return g->in.has_standby ? &g->in.swaps_with : NULL;

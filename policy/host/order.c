@@ -1,4 +1,5 @@
 /* Chooses a destination for a guest that an operator sends away. */
+#include <float.h>
 #include <math.h>
 #include <stdio.h>
 
@@ -8,6 +9,8 @@
 double policy_order_rank(const struct guest_state *g, const struct policy_peer *q,
                          const struct policy_needs *n)
 {
+    if (policy_receives(g, &q->id))
+        return DBL_MAX;
     return policy_swaps(g, &q->id) ? -1 : policy_utilisation(&q->load, n);
 }
 

@@ -214,7 +214,7 @@ static bool fits(struct policy *p, vi_time now, const struct guest_state *g,
         mean + SPREADS * sqrt(b->spread2 + g->lasting_var) > cap)
         return false;
     return !policy_would_return(p, now, g, &q->id) && !policy_ruled_out(p, g, &q->id) &&
-           !policy_io_unfit(p, g, &q->load, "");
+           !policy_receives(g, &q->id) && !policy_io_unfit(p, g, &q->load, "");
 }
 
 /* Returns the fullest of the largest hosts that have room, or NULL. */

@@ -331,6 +331,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     p->load.packs = p->cfg.pack;
     p->load.cpu = s->cpu;
     p->load.tsc = s->tsc;
+    p->load.has_pool = s->has_pool;
     p->load.cores = s->cores;
     p->load.speed = s->speed;
     if (now < from) {

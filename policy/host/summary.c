@@ -14,6 +14,7 @@ enum { OBSERVES = 1, DRAINING = 2, LASTING = 4, PACKS = 8, SPREAD_SHIFT = 4 };
 /* The field `more`. */
 enum { PAUSED = 1, DRAINED = 2, CORES_SHIFT = 2, CORES_MASK = (1 << 14) - 1 };
 enum { SPEED_SHIFT = 16, DORMANT_SHIFT = 24, BYTE_MOST = 255 };
+enum { HAS_POOL = 1 };       /* in the field `storage` */
 #define CPU_SPEED_LEAST 32.0 /* MHz, on a logarithmic scale */
 #define CPU_SPEED_STEPS 24   /* for a factor of two */
 #define DORMANT_PARTS   64   /* of the capacity */
@@ -27,7 +28,7 @@ struct summary {
     struct policy_load l;
     unsigned flags, n_later;
     bool has_cpu, has_tsc, has_more;
-    uint64_t more, io, yielding, later[1];
+    uint64_t more, io, yielding, storage, later[1];
 };
 
 /* clang-format off */
@@ -46,7 +47,7 @@ static const struct codec summary_codec = CODEC(summary, POLICY_SUMMARY, F_TUPLE
     F_OPTIONAL_IF(summary, has_tsc, F_ANY(summary, l.tsc)),
     F_OPTIONAL_IF(summary, has_more, F_ANY(summary, more)),
     F_OPTIONAL_IF(summary, l.io.known, F_ANY(summary, io)),
-    F_OPTIONAL(F_ANY(summary, yielding)),
+    F_OPTIONAL(F_ANY(summary, yielding), F_OPTIONAL(F_ANY(summary, storage))),
     F_REST(summary, later, n_later, F_ANY(summary, later[0])))); /* of later releases */
 /* clang-format on */
 
@@ -111,7 +112,8 @@ int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
              pack_speed(l->speed) << SPEED_SHIFT | pack_dormant(l) << DORMANT_SHIFT;
     if (l->demand_pct > 0)
         s.yielding = (uint64_t)lround(fmin(1, l->yielding_pct / l->demand_pct) * YIELDING_PARTS);
-    s.l.io.known |= s.yielding > 0; /* devices seem idle until the second evaluation */
+    s.storage = l->has_pool ? HAS_POOL : 0;
+    s.l.io.known |= s.yielding || s.storage; /* devices seem idle until the second evaluation */
     s.has_more = s.l.io.known || s.more;
     s.has_cpu = s.has_tsc = s.has_more || l->cpu;
     if (l->lasting_known)
@@ -133,6 +135,7 @@ int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len
     l->dormant_pct =
         (double)(s.more >> DORMANT_SHIFT & BYTE_MOST) * l->capacity_pct / DORMANT_PARTS;
     l->yielding_pct = fmin(1, (double)s.yielding / YIELDING_PARTS) * l->demand_pct;
+    l->has_pool = s.storage & HAS_POOL;
     l->observes = s.flags & OBSERVES;
     l->draining = s.flags & DRAINING;
     l->packs = s.flags & PACKS;

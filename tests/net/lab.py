@@ -266,6 +266,12 @@ class Host:
         wait_for("a pool's disk is listed as full", lambda: all(
             d.get("used", d["size"]) == d["size"] for d in self.json("disk", "list")["disks"] if d["name"] == name))
 
+    def save_authority(self):
+        """Until then, the first host isn't empty."""
+        with open(passphrase := f"{self.dir}/passphrase", "w") as f:
+            f.write("a long passphrase")
+        self.violin("authority", "export", f"{self.dir}/authority.key", "--passphrase-file", passphrase)
+
     def learns(self, member, capability, has=True):
         """Waits until this host knows that the member has that capability, or lacks it."""
         def known():

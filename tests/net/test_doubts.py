@@ -93,5 +93,25 @@ def only_the_operator_ends_it():
     assert states[0] == states[-1] == "whole" and set(states[1:-1]) == {"doubtful"}, states
 
 
+@test
+def a_doubtful_backup_replaces_none():
+    names = wait_for("it has a standby", lambda: protection(owner)["standbys"], 180)
+    (standby,) = [h for h in lab.hosts if h.name in names]
+    owner.order("guest", "backup", "db", archive := f"{lab.dir}/db.tar")
+    before = Path(archive).read_bytes()
+    os.pwrite(os.open(disk(standby, "db-xvda"), os.O_RDWR), os.urandom(MIB), MIB)
+    refused(owner, "disk verify db-xvda", RANGE)
+    refused(owner, f"guest backup db {archive} --force", "db.tar.doubtful")
+    assert Path(archive).read_bytes() == before
+    owner.order("guest", "restore", archive + ".doubtful", "--check")
+
+
+@test
+def doubtful_points_leave_the_last_whole_one():
+    for _ in range(2):
+        owner.order(*"env replicate shop --now --keep 1 --yes".split())
+    assert [p["state"] for p in points(owner, "db")] == ["doubtful", "whole"]
+
+
 with lab:
     main()

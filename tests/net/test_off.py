@@ -181,6 +181,7 @@ def a_drain_takes_them():
     assert r.returncode == 4 and "a guest that is off: no other host may take it" in r.stdout, r
     assert "being drained" in fails(h1, "migrate", "shop-1", first.name)
     first.violin("undrain")
+    h1.save_authority()
     home.violin("drain", "--empty", timeout=180)
     is_off_on(first, content)
     assert keepers("web") == [first]

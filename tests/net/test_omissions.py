@@ -236,6 +236,9 @@ def a_held_point_outlasts_pruning():
 def points_outlive_the_state_dir():
     """on a host that is installed anew, in a domain that has never heard of their environment"""
     violin(vault, "guest points db --hold latest")
+    create("removed", "--disk 2M --off")
+    violin(vault, "env replicate shop --now")
+    violin(home, "guest remove removed --disks --yes")
     violin(vault, "env replicate shop --now")
     before, last = [(p["id"], p["held"]) for p in points(vault, "db")], content(home, "db")
     power_off(home, vault)
@@ -247,7 +250,7 @@ def points_outlive_the_state_dir():
     refused(vault, "env recover shop", "--adopt")
     violin(vault, "env recover shop --adopt --yes")
     violin(vault, f"image add {lab.dir}/vmlinuz")
-    violin(vault, "env recover shop")
+    assert "removed is left out: it was removed" in violin(vault, "env recover shop")
     assert content(vault, "db") == last
     violin(vault, "guest start db")
 

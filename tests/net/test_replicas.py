@@ -248,11 +248,16 @@ def damage_is_repaired():
         with open(path, "r+b") as f:
             os.pwrite(f.fileno(), b"rot", 3 * MIB)
     assert round_now(vault, "--verify")["repaired"] == 4096 and is_right()
-    assert [p["state"] for p in points(vault)] == ["whole", "suspect"]
+    marks = [(p["state"], p["held"]) for p in points(vault)]
+    assert marks == [("doubtful", False), ("suspect", True), ("suspect", False)]
 
-    round_now(vault, "--keep 1,2m")  # the suspect one stays as its month's first, and the repaired one for its sake
-    assert [p["state"] for p in points(vault)] == ["whole", "whole", "suspect"]
-    round_now(vault, "--keep 2 --yes")
+    round_now(vault, "--keep 1 --yes")  # The source may be the damaged side, so the earlier point stays.
+    assert [p["state"] for p in points(vault)] == ["doubtful", "suspect"]
+    release = f"guest points shop-1 --release {points(vault)[1]['name']}"
+    wait_for("it warns", lambda: release in str(vault.status()["warnings"]))
+    violin(vault, release)
+    wait_for("the doubt ends", lambda: [p["state"] for p in points(vault)] == ["whole"])
+    round_now(vault, "--keep 2")
     assert [p["repaired"] for p in points(vault)] == [0, 0]
 
 
@@ -331,6 +336,7 @@ def a_round_that_fails_remembers_its_repairs():
 
     set_bandwidth(home, 0)
     assert round_now(vault, "--verify")["repaired"] >= 64 * MIB and is_right()
+    violin(vault, f"guest points shop-1 --release {points(vault)[1]['name']}")
 
 
 @test

@@ -54,6 +54,7 @@ def counted():
 @test
 def named_by_a_drain():
     """with a disk that nobody uses; only `--empty` fails for that, also from another host"""
+    h1.save_authority()
     h1.violin("disk", "create", "spare", "1M")
     wait_for("both are named", lambda: h1.json("drain").get("left_here") == 2, 30)
     r = h1.violin("drain", "--wait", timeout=60, check=False)

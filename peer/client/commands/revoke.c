@@ -1,8 +1,10 @@
-/* What `violin revoke` says before it cuts a host off for good: the guests and true copies that go
- * with it. With `--yes`, nothing that a stolen host says can stop it. */
+/* What `violin revoke` says before it cuts a host off for good: the guests, true copies, points
+ * and keys that go with it. With `--yes`, nothing that a stolen host says can stop it. */
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/text.h"
+#include "peer/client/commands/guest/config.h"
 #include "peer/client/commands/internal.h"
 
 #define ID_LEAST 8 /* digits by which a host can be named */
@@ -58,10 +60,48 @@ static bool living_has_some(struct cli_client *c, const char *who, const char *i
     return true;
 }
 
+/* What the living members know of an absent one. */
+struct traces {
+    char name[CLI_TEXT_MAX];
+    char replicated[CLI_TEXT_MAX]; /* guests */
+    bool may_have_only_key;        /* the authority's */
+};
+
+static void ask_member(const struct cli_client *c, const char *member, struct traces *t)
+{
+    struct cli_client there;
+
+    cli_client_beside(&there, c, member);
+    t->may_have_only_key &= !cli_is_true(cli_peek(&there, "cert", NULL), "authority_here");
+
+    const msgpack_object *sent = cli_get(cli_peek(&there, "env.replicas", NULL), "sent");
+    for (const msgpack_object *g = NULL; cli_each(sent, &g);)
+        if (cli_text_is(g, "receiver", t->name) && cli_get(g, "guest"))
+            vi_text_item(t->replicated, sizeof t->replicated, ", ", "%s", cli_text(g, "guest"));
+    cli_disconnect(&there);
+}
+
+static void find_traces(struct cli_client *c, const char *who, struct traces *t)
+{
+    const msgpack_object *members = cli_peek(c, "members", NULL);
+
+    /* A host that the members have forgotten is named by its id. */
+    t->may_have_only_key = strspn(who, "0123456789abcdefABCDEF") >= ID_LEAST;
+    for (const msgpack_object *m = NULL; cli_each(members, &m);)
+        if (is_meant(m, "name", who))
+            t->may_have_only_key = cli_get_text(m, "name", t->name, sizeof t->name);
+    for (const msgpack_object *m = NULL; cli_each(members, &m);)
+        if (cli_text_is(m, "state", "alive"))
+            ask_member(c, cli_text(m, "id"), t);
+}
+
 static bool absent_has_some(struct cli_client *c, const char *who)
 {
-    const msgpack_object *r = cli_peek(c, "absent", NULL);
+    struct traces t = {0};
     unsigned n = 0;
+
+    find_traces(c, who, &t);
+    const msgpack_object *r = cli_peek(c, "absent", NULL);
     for (const msgpack_object *item = NULL; cli_each(r, &item);) {
         if (!is_meant(item, "host", who))
             continue;
@@ -70,7 +110,14 @@ static bool absent_has_some(struct cli_client *c, const char *who)
                     who);
         fprintf(stderr, "  of the environment %s\n", cli_text(item, "environment"));
     }
-    return n > 0;
+    if (t.replicated[0])
+        fprintf(stderr, "violin: %s is absent, and has restore points of %s\n", who, t.replicated);
+    if (t.may_have_only_key)
+        fprintf(stderr,
+                "violin: no host that answers has the authority's key, so %s may have the only "
+                "copy: `violin authority import FILE` brings a saved one back\n",
+                who);
+    return n > 0 || t.replicated[0] || t.may_have_only_key;
 }
 
 /* Then the peer says why, and nobody needs to be warned. */

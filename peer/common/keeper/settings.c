@@ -142,6 +142,33 @@ void guest_vlans_copy(struct hv_description *edited, const struct hv_description
     guest_note_vlans(edited->options, has_its_networks ? guest_vlans(was->options, vlans) : "");
 }
 
+#define SENT_LINE "~" GUEST_SENT_OPTION "%08" PRIx32 "\n"
+
+bool guest_was_sent(const char *options, uint32_t mark)
+{
+    char line[LINE_SIZE];
+
+    snprintf(line, sizeof line, SENT_LINE, mark);
+    return hv_option(options, line) != NULL;
+}
+
+bool guest_note_sent(char options[HV_OPTIONS_MAX], uint32_t mark)
+{
+    char line[LINE_SIZE];
+
+    snprintf(line, sizeof line, SENT_LINE, mark);
+    return !hv_option(options, line) && hv_options_add(options, line);
+}
+
+static void copy_sent(char to[HV_OPTIONS_MAX], const char *from)
+{
+    uint32_t mark;
+
+    for (const char *rest = from; (rest = hv_option(rest, "~" GUEST_SENT_OPTION));)
+        if (sscanf(rest, "%8" SCNx32, &mark) == 1)
+            (void)guest_note_sent(to, mark);
+}
+
 void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
 {
     struct guest_settings s;
@@ -155,6 +182,7 @@ void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
         guest_set_hosts_own(to, true);
     if (guest_settings_read(&s, from))
         (void)guest_settings_write(&s, to);
+    copy_sent(to, from);
     guest_doubts_copy(to, from);
     guest_paths_copy(to, from);
 }

@@ -52,6 +52,11 @@ bool guest_is_hosts_own(const char *options);
  * the first one is noted, and guest_settings_copy() takes it along. False: it was never renamed. */
 void guest_note_first_name(char options[HV_OPTIONS_MAX], const char *name);
 bool guest_first_name(const char *options, char out[HV_NAME_MAX]);
+/* Each domain that has replicated the guest leaves a mark, and guest_settings_copy() takes these
+ * along. False: it has that one already, or there is no space. */
+#define GUEST_SENT_OPTION "sent_to="
+bool guest_note_sent(char options[HV_OPTIONS_MAX], uint32_t mark);
+bool guest_was_sent(const char *options, uint32_t mark);
 
 /* The VLANs that its port had when it last ran, as in struct hv_guest. It starts only if its new
  * port gets the same. guest_settings_copy() takes them along. Both have "" for none. */

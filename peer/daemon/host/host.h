@@ -87,6 +87,9 @@ struct host_hooks {
     vi_time (*rest_of)(const struct daemon *d, const struct vi_id *guest); /* of its downtime */
     /* Is one of its disks known to differ from its standby copy? */
     bool (*copies_differ)(const struct daemon *d, const struct vi_id *guest);
+    struct vi_id (*only_receiver)(const struct daemon *d, const struct vi_id *env,
+                                  const struct vi_id *guest, const char *name);
+    const char *(*next_replicated)(const struct daemon *d, unsigned *pos);
     /* For names.h. */
     const char *(*guest_home)(const struct daemon *d, const struct vi_id *guest);
     const char *(*disk_home)(const struct daemon *d, const struct vi_id *disk);
@@ -335,6 +338,11 @@ uint64_t host_promised_since(const struct daemon *d, uint64_t kb);
 unsigned host_arrivals(const struct daemon *d);
 /* Lists the guests for which this host stands by, and returns how many. */
 unsigned host_failovers(const struct daemon *d, struct policy_failover out[POLICY_GUESTS]);
+/* The host that replicates such a guest of this host. Zero: none does, or several do. */
+struct vi_id host_only_receiver(const struct daemon *d, const struct vi_id *env,
+                                const struct vi_id *guest, const char *name);
+/* Names the environments of which this host has restore points. *pos begins at 0. */
+const char *host_next_replicated(const struct daemon *d, unsigned *pos);
 /* Sectors for disks that aren't made yet; those of the guest `but`, if not NULL, don't count. */
 uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but);
 /* Short for host_has_job() with JOBS_MOVING. Whoever begins a job asks host_job_admit(). */

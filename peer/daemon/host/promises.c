@@ -52,6 +52,17 @@ unsigned host_failovers(const struct daemon *d, struct policy_failover out[POLIC
     return d->host->hooks->failovers(d, out);
 }
 
+struct vi_id host_only_receiver(const struct daemon *d, const struct vi_id *env,
+                                const struct vi_id *guest, const char *name)
+{
+    return d->host->hooks->only_receiver(d, env, guest, name);
+}
+
+const char *host_next_replicated(const struct daemon *d, unsigned *pos)
+{
+    return d->host->hooks->next_replicated(d, pos);
+}
+
 uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but)
 {
     return d->host->hooks->disk_room_promised(d, but);

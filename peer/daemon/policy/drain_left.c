@@ -38,6 +38,7 @@ static void add_guest(struct daemon *d, struct drainword *w, const struct found_
 void policy_drain_left(struct daemon *d, struct drainword *w)
 {
     const struct host_disks *disks = host_disks(d);
+    const char *replicated;
     struct found_guest g;
 
     memset(w, 0, sizeof *w);
@@ -51,4 +52,12 @@ void policy_drain_left(struct daemon *d, struct drainword *w)
     for (unsigned i = 0; i < disks->n; i++)
         if (disks->disk[i].record.kind == DISK_TRUE)
             policy_drain_add(w, disks->disk[i].record.name, "the primary copy of a disk");
+
+    for (unsigned pos = 0; (replicated = host_next_replicated(d, &pos));)
+        policy_drain_add(w, replicated,
+                         "restore points: `violin env replicate` on another host makes new ones");
+    if (identity_authority(d->cfg.state_dir) == AUTHORITY_UNSAVED)
+        policy_drain_add(w, "authority",
+                         "the only copy of the authority's key: `violin authority export FILE` "
+                         "saves it");
 }

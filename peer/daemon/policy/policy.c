@@ -167,6 +167,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->has_standby = host_disk_kb(d, g) && host_guest_protected(d, &g->uuid);
     if (p->has_standby && survive_find(d->survive, &g->uuid, &protection))
         p->swaps_with = protection.swaps_with;
+    p->receiver = host_only_receiver(d, &e->def.id, &g->uuid, g->name);
     p->extra_kb = g->extra_kb;
     p->hosts_own = envs_is_foreign(d, e) && !visitor_env(d, &g->uuid);
     p->pause_s = host_standstill_of(d, g);
@@ -279,6 +280,7 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     s->io = host_machine(d)->io;
     s->cpu = places_cpu_digest(d);
     s->tsc = hv_tsc_pack(&host_machine(d)->tsc);
+    s->has_pool = d->cfg.disk_pool[0];
     envmove_snapshot(d);
     provision_snapshot(d);
     s->arrivals = host_arrivals(d);

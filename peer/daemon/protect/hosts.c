@@ -5,7 +5,15 @@
 #include <sodium.h>
 
 /* How well a host suits; it counts more than the hash. */
-enum merit { MERIT_NONE, MERIT_POOR, MERIT_UNKNOWN, MERIT_GOOD, MERIT_HAS_COPY };
+enum merit {
+    MERIT_NONE,
+    MERIT_POOR,
+    MERIT_LOSES_SNAPSHOTS,
+    MERIT_UNKNOWN,
+    MERIT_HAS_ONLY_REPLICA,
+    MERIT_GOOD,
+    MERIT_HAS_COPY
+};
 
 /* load is NULL if the host's summary isn't known. */
 typedef enum merit judge_host(struct daemon *d, const struct protected_guest *pg,
@@ -80,6 +88,18 @@ static enum merit as_witness(struct daemon *d, const struct protected_guest *pg,
     return load && load->draining ? MERIT_POOR : MERIT_GOOD;
 }
 
+/* Such a disk may get a snapshot at any time. */
+static bool has_disk_in_pool(const struct protected_guest *pg)
+{
+    for (unsigned i = 0; i < pg->recipe.n_disks; i++) {
+        const struct disk_info *k = host_disk(pg->d, &pg->recipe.disk[i].id);
+
+        if (k && k->volume[0])
+            return true;
+    }
+    return false;
+}
+
 /* A host without room is still better than none: its copy keeps the guest's data. */
 static enum merit as_standby(struct daemon *d, const struct protected_guest *pg,
                              const struct vi_id *host, const struct policy_load *load)
@@ -92,10 +112,15 @@ static enum merit as_standby(struct daemon *d, const struct protected_guest *pg,
     if (!load)
         return MERIT_UNKNOWN;
 
-    return load->draining || load->free_kb < pg->recipe.kb ||
-                   places_rules_against(d, e, &pg->guest, host, rule)
-               ? MERIT_POOR
-               : best_merit(pg, host);
+    if (load->draining || load->free_kb < pg->recipe.kb ||
+        places_rules_against(d, e, &pg->guest, host, rule))
+        return MERIT_POOR;
+    if (!load->has_pool && has_disk_in_pool(pg))
+        return MERIT_LOSES_SNAPSHOTS;
+
+    const struct vi_id receiver =
+        host_only_receiver(d, &e->def.id, &pg->guest, pg->recipe.description.name);
+    return vi_id_equal(&receiver, host) ? MERIT_HAS_ONLY_REPLICA : best_merit(pg, host);
 }
 
 unsigned protect_witnesses(void *arg, const struct vi_id *env, struct vi_id *out)

@@ -179,6 +179,7 @@ enum provision_difference {
 struct provision_host {
     struct vi_id id;
     struct place_host is;
+    bool receives; /* it has the environment's only replicas, so it comes last */
 };
 
 /* Another domain that might, by its summary. */

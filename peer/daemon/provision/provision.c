@@ -209,6 +209,18 @@ static int may_make(void *arg, const struct vi_id *env, const struct provision_s
     return provision_check_grant(envs_by_id(arg, env), number, s, why, cap);
 }
 
+/* No choice of guests names one that is still to be made. */
+static int candidates(void *arg, const struct provision_search *s,
+                      struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
+{
+    const struct vi_id receiver = host_only_receiver(arg, &s->env, &(struct vi_id){0}, "");
+    int n = provision_search(arg, s, out, why);
+
+    for (int i = 0; i < n; i++)
+        out[i].receives = vi_id_equal(&out[i].id, &receiver);
+    return n;
+}
+
 static void made_abroad(void *arg, const struct vi_id *job, const struct vi_id *env,
                         const char *domain, unsigned vcpus)
 {
@@ -225,7 +237,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .forget = forget,
                                        .env_open = env_open,
                                        .can_take = can_take,
-                                       .candidates = provision_search,
+                                       .candidates = candidates,
                                        .is_revoked = is_revoked,
                                        .newcomers = provision_newcomers,
                                        .domains = provision_domains,

@@ -224,7 +224,8 @@ enum trouble {
     UNCOVERED,
     FOUND,
     UNNOTED,
-    REPAIRED,
+    DISPUTED,
+    BESIDE,
     READ_WHOLE,
     TROUBLES
 };
@@ -248,9 +249,21 @@ __attribute__((format(printf, 3, 4))) static void add_trouble(struct troubles *t
     va_end(words);
 }
 
+/* One lost pool would take both. Points that aren't meant for a recovery may be anywhere. */
+static bool is_beside_its_guest(struct daemon *d, const struct replica *r)
+{
+    const struct vi_id receiver = replicas_only_receiver(d, &r->of->is.env, &r->guest, r->name);
+    struct found_guest g;
+
+    return is_active(r->of) && !r->of->is.skips_check && !r->gone_since && !r->omission &&
+           vi_id_equal(&receiver, &d->me.id) && host_find_by_id(d, &r->guest, &g) &&
+           host_owns(d, &r->guest);
+}
+
 static void look_at(struct daemon *d, const struct replica *r, struct troubles *t)
 {
     const struct replica_health h = replica_health(d, r);
+    char name[HV_FULL_NAME_MAX];
 
     tell_changes(d, r, &h);
 
@@ -263,11 +276,16 @@ static void look_at(struct daemon *d, const struct replica *r, struct troubles *
     else if (r->omission == OMITS_NEIGHBOUR && is_active(r->of) && !h.is_gone)
         add_trouble(t, UNCOVERED, "%s is in %s, and gets no points: %s", r->name, r->of->is.name,
                     omission_text(r->omission));
-    else if (h.repaired)
-        add_trouble(t, REPAIRED,
-                    "the replica of %s was damaged: the latest round has fixed that, but earlier "
-                    "points may still be",
-                    r->name);
+    else if (h.disputed)
+        add_trouble(t, DISPUTED,
+                    "the replica of %s has differed from its disks, so either was damaged: check "
+                    "the guest's data, and use `violin guest points %s --release %s`",
+                    r->name, replica_full_name(d, r, r->name, name), h.disputed->label.name);
+    else if (is_beside_its_guest(d, r))
+        add_trouble(t, BESIDE,
+                    "the only replica of %s is on the guest's own host: migrate the guest, or "
+                    "replicate %s on a further host",
+                    r->name, r->of->is.name);
     else if (h.full_copy)
         add_trouble(t, READ_WHOLE, "the replica of %s needed a full copy: %.140s", r->name,
                     h.full_copy);

@@ -74,6 +74,8 @@ void points_reload(struct daemon *d, struct point *p);
 int points_read_row(struct daemon *d, const struct vi_id *id, struct point_row *row);
 struct point *points_find(const struct daemon *d, const struct vi_id *id);
 int points_store_row(struct daemon *d, const struct vi_id *id, const struct point_row *row);
+/* Stores the label as a further edit, which its note then gets, too. */
+int points_relabel(struct daemon *d, const struct point *p, const struct point_label *label);
 /* Gives a point that begins now a name which no other point of such a guest has. */
 void points_name(const struct daemon *d, const struct replica *r, struct point_label *label);
 /* The disks' sectors, also of unfinished points. only: NULL for all guests. */
@@ -164,6 +166,9 @@ bool source_is_missed(const struct daemon *d, const struct absent_host *h, const
 /* False: this host has no such guest in the environment. */
 bool source_find_guest(struct daemon *d, const struct vi_id *env, const struct vi_id *uuid,
                        struct replica_guest *out);
+/* For replicas_were_sent(). */
+void source_note_receiver(struct daemon *d, const struct vi_id *receiver,
+                          const struct replica_question *q);
 
 /* Goes through all that have an interface there, with their omissions. *pos begins at 0. */
 bool source_next_guest(struct daemon *d, const struct env *e, unsigned *pos,
@@ -206,9 +211,6 @@ bool replication_is_awaited(const struct replication *r);
 void replication_write(struct vi_writer *w, struct daemon *d, const struct replication *r);
 /* That the parameter `env` names. NULL: the call has its error. */
 struct replication *replication_of_call(struct daemon *d, struct rpc_call *call);
-/* How this name of its guest is typed here: with the domain, if that is another. Returns out. */
-char *replica_full_name(const struct daemon *d, const struct replica *r, const char *name,
-                        char out[HV_FULL_NAME_MAX]);
 /* Whose guests a bare name finds. Only a listing takes those of other domains, too. */
 enum replica_naming { OF_NAMED_DOMAIN, OF_ANY_DOMAIN };
 /* Goes through the replicas whose guest has or had this name or UUID. `after` is NULL at first. */

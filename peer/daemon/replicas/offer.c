@@ -383,8 +383,10 @@ static struct replica_offer *begin(struct daemon *d, const struct vi_id *from,
     replica_line_init(&o->line, d, from, &q->round, &o->refs);
     o->line.source = true;
     LIST_INSERT_HEAD(&d->replicas->offers, o, link);
-    if (may_go_on(o))
+    if (may_go_on(o)) {
+        source_note_receiver(d, from, q);
         call_method(o, &manifest_method, on_manifest);
+    }
     return o;
 }
 

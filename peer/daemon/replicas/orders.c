@@ -302,19 +302,18 @@ void replicas_do_purge(struct daemon *d, struct rpc_call *call)
 
 /* ---- holding ---- */
 
-static int set_held(struct daemon *d, const struct vi_id *point, bool is_held)
+/* A release is the operator's word that the source was right. */
+static int set_held(struct daemon *d, const struct point *p, bool is_held)
 {
-    struct point_row row;
-    int err = points_read_row(d, point, &row);
+    struct point_label label = p->label;
 
-    if (err || row.label.is_held == is_held)
-        return err;
+    if (label.is_held == is_held)
+        return 0;
 
-    row.label.is_held = is_held;
-    row.label.edits++;
-    d->replicas->notes.may_be_due = true;
+    label.is_held = is_held;
+    label.is_disputed = false;
     prune_consider(d, NULL);
-    return points_store_row(d, point, &row);
+    return points_relabel(d, p, &label);
 }
 
 void replicas_do_point_hold(struct daemon *d, struct rpc_call *call)
@@ -330,7 +329,7 @@ void replicas_do_point_hold(struct daemon *d, struct rpc_call *call)
         return;
     }
     bool was_held = p->label.is_held;
-    if (rpc_failed(call, set_held(d, &p->is.id, holds), "its description can't be stored"))
+    if (rpc_failed(call, set_held(d, p, holds), "its description can't be stored"))
         return;
 
     struct vi_writer *w = rpc_begin_map(call);

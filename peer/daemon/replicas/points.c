@@ -69,6 +69,23 @@ uint64_t points_used(const struct daemon *d, const struct replication *of,
     return sum;
 }
 
+const char *replicas_next_with_points(const struct daemon *d, unsigned *pos)
+{
+    const struct replica *r;
+    unsigned at = 0;
+
+    for (const struct replication *of = NULL; (of = replicas_next(d, of));) {
+        if (at++ < *pos)
+            continue;
+
+        *pos = at;
+        LIST_FOREACH (r, &of->replicas, link)
+            if (!replicas_are_known(d) || replica_newest(d, r))
+                return of->is.name;
+    }
+    return NULL;
+}
+
 const char *replicas_need_image(const struct daemon *d, const uint8_t hash[HV_HASH_SIZE])
 {
     char *name = d->replicas->image_user;
@@ -142,6 +159,19 @@ int points_store_row(struct daemon *d, const struct vi_id *id, const struct poin
     return err;
 }
 
+int points_relabel(struct daemon *d, const struct point *p, const struct point_label *label)
+{
+    struct point_row row;
+    int err = points_read_row(d, &p->is.id, &row);
+    if (err)
+        return err;
+
+    row.label = *label;
+    row.label.edits++;
+    d->replicas->notes.may_be_due = true;
+    return points_store_row(d, &p->is.id, &row);
+}
+
 int point_describe(struct daemon *d, const struct point *p, struct point_description *out)
 {
     struct point_row row;
@@ -197,6 +227,32 @@ static void note_replica(struct daemon *d, const struct point *p)
     r->guest = p->label.guest.uuid;
     r->likeness = p->label.guest.likeness;
     r->source = p->label.source;
+    if (p->label.gone_since) {
+        r->gone_since = (vi_time)p->label.gone_since;
+        schedule_recall_gone(&r->schedule);
+    }
+}
+
+/* Nobody knows which side was damaged. If it was the source, the earlier points are the only good
+ * ones, so the last of them is held. */
+static void mark_points_before(struct daemon *d, const struct point *repaired)
+{
+    const struct point *end = d->replicas->points + d->replicas->n_points;
+    bool is_last = true;
+
+    for (const struct point *p = repaired + 1; p < end; p++) {
+        if (!vi_id_equal(&p->is.replica, &repaired->is.replica) || !p->label.name[0] ||
+            p->is.is_damaged)
+            continue;
+
+        struct point_label label = p->label;
+        label.is_suspect = true;
+        label.is_held |= is_last;
+        label.is_disputed |= is_last;
+        if (!p->label.is_suspect && !notes_know_more(p))
+            (void)points_relabel(d, p, &label);
+        is_last = false;
+    }
 }
 
 void points_reload(struct daemon *d, struct point *p)
@@ -269,6 +325,10 @@ static int take_list(struct daemon *d, const struct vi_id *replica, const struct
     memcpy(all->points + all->n_points, fresh, n * sizeof *fresh);
     all->n_points += n;
     free(fresh);
+
+    for (unsigned i = all->n_points - n; i < all->n_points; i++)
+        if (all->points[i].is.figures.repaired)
+            mark_points_before(d, &all->points[i]);
     return 0;
 }
 

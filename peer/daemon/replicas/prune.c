@@ -90,16 +90,16 @@ struct surplus {
     const struct point *point[POINTS_MAX];
 };
 
-/* Only the point that was repaired shows that the earlier ones are suspect, so it outlasts them. */
-static void keep_latest_repair(const struct point *const *whole, struct retained *verdict,
-                               unsigned n)
+/* Points of a disk that may be wrong must not push out the last one from before. */
+static void keep_last_undoubted(const struct point *const *whole, struct retained *verdict,
+                                unsigned n)
 {
-    unsigned repair = 0;
+    unsigned last = 0;
 
-    while (repair < n && !whole[repair]->is.figures.repaired)
-        repair++;
-    for (unsigned earlier = repair + 1; earlier < n; earlier++)
-        verdict[repair].stays |= verdict[earlier].stays;
+    while (last < n && (whole[last]->is_doubtful || verdict[last].is_damaged))
+        last++;
+    if (last < n)
+        verdict[last].stays = true;
 }
 
 static bool has_recovered_point(const struct daemon *d, const struct point *p)
@@ -145,7 +145,7 @@ static void find_surplus(const struct daemon *d, const struct replica *r,
     }
 
     retention_apply(keep, verdict, n);
-    keep_latest_repair(whole, verdict, n);
+    keep_last_undoubted(whole, verdict, n);
     for (unsigned i = 0; i < n; i++)
         if (!verdict[i].stays)
             s->point[s->n++] = whole[i];

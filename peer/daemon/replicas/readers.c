@@ -156,15 +156,36 @@ void readers_free(struct daemon *d)
     }
 }
 
+static bool covers(const struct reader *r, const struct vi_id *env, const struct vi_id *guest,
+                   const char *name)
+{
+    return vi_id_equal(&r->is.env, env) && !r->barred_since &&
+           choice_covers(&r->is.chosen, guest, name);
+}
+
 bool readers_cover(const struct daemon *d, const struct vi_id *env, const struct found_guest *g)
 {
     const struct reader *r;
 
     LIST_FOREACH (r, &d->replicas->readers, link)
-        if (vi_id_equal(&r->is.env, env) && !r->barred_since &&
-            choice_covers(&r->is.chosen, &g->uuid, g->name))
+        if (covers(r, env, &g->uuid, g->name))
             return true;
     return false;
+}
+
+struct vi_id replicas_only_receiver(const struct daemon *d, const struct vi_id *env,
+                                    const struct vi_id *guest, const char *name)
+{
+    const struct reader *r, *only = NULL;
+
+    LIST_FOREACH (r, &d->replicas->readers, link) {
+        if (!covers(r, env, guest, name))
+            continue;
+        if (only)
+            return (struct vi_id){0};
+        only = r;
+    }
+    return only ? only->is.receiver : (struct vi_id){0};
 }
 
 /* ---- what a receiver does ---- */

@@ -137,11 +137,28 @@ static struct vi_id hash_of(const struct replication_record *is)
     return hash;
 }
 
+/* A receiver that is reinstalled has only the points' notes. */
+static void label_if_gone(struct daemon *d, const struct replica *guest)
+{
+    const struct point *p;
+
+    for (unsigned pos = 0; (p = replica_next_point(d, guest, &pos));) {
+        struct point_label label = p->label;
+
+        label.gone_since = (uint64_t)guest->gone_since;
+        if (label.gone_since != p->label.gone_since && !notes_know_more(p))
+            (void)points_relabel(d, p, &label);
+    }
+}
+
 /* After a failure, the next survey tries again. */
 void replication_store_guests(struct daemon *d, const struct replication *r)
 {
     struct replication_record next = r->is;
+    const struct replica *guest;
 
+    LIST_FOREACH (guest, &r->replicas, link)
+        label_if_gone(d, guest);
     list_guests(d, r, &next);
     const struct vi_id was = hash_of(&r->is), is = hash_of(&next);
     if (!vi_id_equal(&was, &is))
@@ -280,7 +297,9 @@ struct replica_health replica_health(const struct daemon *d, const struct replic
         return h;
 
     h.has_missed = schedule_has_missed(&r->of->schedule, &r->schedule, daemon_now(), age_of(d, r));
-    h.repaired = p ? p->is.figures.repaired : 0;
+    for (unsigned pos = 0; (h.disputed = replica_next_point(d, r, &pos));)
+        if (h.disputed->label.is_disputed)
+            break;
     if (p && point_way_is_unexpected(p->is.way))
         h.full_copy = point_way_reason(p->is.way);
     return h;

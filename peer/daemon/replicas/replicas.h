@@ -60,6 +60,9 @@ struct replication *replicas_of_env(const struct daemon *d, const struct vi_id *
 struct replication *replicas_by_name(struct daemon *d, const char *name);
 /* Those whose guest is known, by name. Returns how many. */
 unsigned replicas_sorted(const struct replication *of, const struct replica *out[REPLICAS_MAX]);
+/* How this name of its guest is typed here: with the domain, if that is another. Returns out. */
+char *replica_full_name(const struct daemon *d, const struct replica *r, const char *name,
+                        char out[HV_FULL_NAME_MAX]);
 
 /* The newest comes first, and *pos begins at 0. Damaged ones are among them. */
 const struct point *replica_next_point(const struct daemon *d, const struct replica *r,
@@ -74,14 +77,16 @@ int point_describe(struct daemon *d, const struct point *p, struct point_descrip
 
 struct replica_health {
     bool has_point;
-    vi_time age;           /* of the newest point */
-    bool is_gone;          /* no host has the guest any more */
-    bool has_missed;       /* a round has failed, or is late by an interval: see `problem` */
-    const char *full_copy; /* why the latest round has unexpectedly read all data, or NULL */
-    uint64_t repaired;     /* bytes that its verification has found damaged */
+    vi_time age;                  /* of the newest point */
+    bool is_gone;                 /* no host has the guest any more */
+    bool has_missed;              /* a round has failed, or is late by an interval: see `problem` */
+    const char *full_copy;        /* why the latest round has unexpectedly read all data, or NULL */
+    const struct point *disputed; /* the newest one that a repair holds, or NULL */
 };
 struct replica_health replica_health(const struct daemon *d, const struct replica *r);
 
+/* For host_next_replicated(). */
+const char *replicas_next_with_points(const struct daemon *d, unsigned *pos);
 /* Why the points wouldn't outlive this host's system disk, or NULL. */
 const char *replicas_note_problem(const struct daemon *d);
 
@@ -100,6 +105,11 @@ typedef void served_visitor(void *arg, const struct served_guest *g);
 void replicas_each_served(const struct daemon *d, served_visitor *visit, void *arg);
 /* The same as the field `sent` of an open map. */
 void replicas_write_served(const struct daemon *d, struct vi_writer *w);
+/* For host_only_receiver(). */
+struct vi_id replicas_only_receiver(const struct daemon *d, const struct vi_id *env,
+                                    const struct vi_id *guest, const char *name);
+/* Has that domain had a round of this guest, while the guest was in the environment? */
+bool replicas_were_sent(const struct found_guest *g, const struct vi_id *env, const char *domain);
 
 /* ---- changing ---- */
 

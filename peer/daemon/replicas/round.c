@@ -371,8 +371,8 @@ static void tell_of_point(struct daemon *d, const struct replica *guest, const s
 
     if (p->is.figures.repaired)
         daemon_record(d, EVENT_OF_GUEST, name,
-                      "%llu KiB of the replica of %s differed from its disks: %s has them anew, "
-                      "and earlier points may be damaged",
+                      "%llu KiB of the replica of %s differed from its disks: %s has the disks' "
+                      "data, and the point before it is held",
                       (unsigned long long)p->is.figures.repaired >> 10, name, p->label.name);
     else if (point_way_is_unexpected(p->is.way))
         daemon_record(d, EVENT_OF_GUEST, name, "all data were compared for %s@%s, because %s", name,

@@ -197,16 +197,25 @@ static bool has_images(struct daemon *d, const struct point *p)
 }
 
 /* The list has the later points first. */
+static bool follows_dispute(const struct daemon *d, const struct point *p)
+{
+    const struct point *end = d->replicas->points + d->replicas->n_points;
+
+    for (const struct point *earlier = p + 1; earlier < end; earlier++)
+        if (earlier->label.is_disputed && vi_id_equal(&earlier->is.replica, &p->is.replica))
+            return true;
+    return false;
+}
+
 const char *point_state(struct daemon *d, const struct point *p)
 {
     if (p->is.is_damaged)
         return "damaged";
-    for (const struct point *later = d->replicas->points; later < p; later++)
-        if (later->is.figures.repaired && vi_id_equal(&later->is.replica, &p->is.replica))
-            return "suspect";
+    if (p->label.is_suspect)
+        return "suspect";
     if (!has_images(d, p))
         return "lacks-image";
-    return p->is_doubtful ? "doubtful" : "whole";
+    return p->is_doubtful || follows_dispute(d, p) ? "doubtful" : "whole";
 }
 
 static void write_point(struct vi_writer *w, struct daemon *d, const struct replica *r,

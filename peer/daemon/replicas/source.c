@@ -234,6 +234,38 @@ static int list_guests(struct daemon *d, const struct vi_id *receiver, const str
     return 0;
 }
 
+/* ---- who has had a guest ---- */
+
+static uint32_t mark_of(const struct vi_id *env, const char *domain)
+{
+    struct vi_id id;
+
+    vi_id_hash(&id, "violin receiving domain", env->b, VI_ID_SIZE, domain, strlen(domain));
+    return (uint32_t)id.b[0] << 24 | (uint32_t)id.b[1] << 16 | (uint32_t)id.b[2] << 8 | id.b[3];
+}
+
+void source_note_receiver(struct daemon *d, const struct vi_id *receiver,
+                          const struct replica_question *q)
+{
+    struct cert its = d->me.cert;
+    struct hv_description desc;
+    struct found_guest g;
+
+    (void)net_foreign(d, receiver, &its);
+    if (host_find_by_id(d, &q->guest, &g) && g.kept && guest_described(&g.kept->is, &desc) &&
+        guest_note_sent(desc.options, mark_of(&q->env, its.domain)))
+        (void)keeper_change(d->keeper, g.kept,
+                            &(struct guest_change){GUEST_DESCRIBE, .description = &desc});
+}
+
+bool replicas_were_sent(const struct found_guest *g, const struct vi_id *env, const char *domain)
+{
+    struct hv_description desc;
+
+    return g->record && guest_described(&g->record->is, &desc) &&
+           guest_was_sent(desc.options, mark_of(env, domain));
+}
+
 /* ---- bases ---- */
 
 static void on_forgotten(void *daemon, int err, const char *detail)

@@ -61,7 +61,9 @@ const struct codec point_row_codec = CODEC(point_row, STORE_RECORD_MAX, F_TUPLE(
     F_BYTES(point_row, label.source),
     F_TEXT(point_row, label.source_name),
     F_STRUCT(point_row, description, point_description_codec),
-    F_OPTIONAL(F_BOOL(point_row, label.is_held), F_UINT(point_row, label.edits, UINT32_MAX - 1)),
+    F_OPTIONAL(F_BOOL(point_row, label.is_held), F_UINT(point_row, label.edits, UINT32_MAX - 1),
+        F_OPTIONAL(F_BOOL(point_row, label.is_suspect), F_BOOL(point_row, label.is_disputed),
+            F_UINT(point_row, label.gone_since, INT64_MAX))),
     F_LATER));
 
 const struct codec replication_record_codec =

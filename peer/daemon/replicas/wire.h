@@ -102,8 +102,11 @@ struct point_label {
     enum consistency consistency;
     struct vi_id source;
     char source_name[2 * ENV_DOMAIN_MAX];
-    bool is_held;   /* against pruning */
-    uint32_t edits; /* how often that has changed */
+    uint32_t edits;      /* how often the following have changed */
+    bool is_held;        /* against pruning */
+    bool is_suspect;     /* a later round has found that the replica differed from its source */
+    bool is_disputed;    /* it is the last point before such a round, which holds it */
+    uint64_t gone_since; /* as in struct replica, so that the pool's note has that, too */
 };
 
 /* STORE_POINT, by the point's id. */

@@ -24,7 +24,8 @@ static const struct cli_option drain_options[] = {
     CLI_FLAG(
         "empty", 0, empty,
         "As `--wait`, for a host that leaves for good: fail if anything is left, also the primary "
-        "copy of a disk, or the only copy of an image that `env resize` needs."),
+        "copy of a disk, restore points, or the only copy of the authority's key or of an image "
+        "that `env resize` needs."),
     {0}};
 static const struct cli_option undrain_options[] = {
     CLI_FLAG("bring-back", 0, bring_back,

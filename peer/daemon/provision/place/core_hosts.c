@@ -49,6 +49,8 @@ static bool is_better(const struct provision_job *j, const struct provision_job_
     struct place_host a = with_planned(j, h), b = with_planned(j, than);
     struct place_guest g = guest_of(j);
 
+    if (h->h.receives != than->h.receives)
+        return than->h.receives;
     return place_is_better(&g, &a, &b);
 }
 

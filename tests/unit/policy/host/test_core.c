@@ -259,6 +259,12 @@ static void test_summary(void **unused)
     assert_int_not_equal(policy_summary_decode(&l, b, sizeof b), 0);
     b[1] = 2;
     assert_int_equal(policy_summary_decode(&l, b, (size_t)n), VI_EVERSION);
+
+    struct policy_load with_pool = some;
+    with_pool.has_pool = true;
+    n = policy_summary_encode(&with_pool, b, sizeof b);
+    assert_int_equal(policy_summary_decode(&l, b, (size_t)n), 0);
+    assert_true(l.has_pool && l.yielding_pct == 0);
 }
 
 static int decode_fields(const uint64_t f[10])

@@ -62,6 +62,24 @@ static void test_all_leave(void **unused)
     assert_non_null(strstr(h.t.decision[POLICY_REFUSE].text, "passed through"));
 }
 
+static void test_the_only_receiver_comes_last(void **unused)
+{
+    unsigned other = ph_peer(&h, 8000, 100), receiver = ph_peer(&h, 12000, 0);
+    (void)unused;
+    h.guest[large].receiver = h.guest[middle].receiver = h.peer[receiver].id;
+    h.guest[small].movable = false;
+    ph_open(&h);
+    policy_set_draining(h.p, h.now, true);
+    ph_evaluate(&h);
+    assert_int_equal(h.t.moves, 1); /* the second one waits for the same host */
+    assert_true(goes_to(large, other));
+
+    gone(large, other, 0);
+    h.peer[other].load.draining = true;
+    ph_evaluate(&h);
+    assert_true(goes_to(middle, receiver));
+}
+
 static unsigned leave_at_once(double gbit_s, uint32_t dom0_vcpus, unsigned setting)
 {
     ph_close(&h);
@@ -285,6 +303,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_all_leave, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_link_and_dom0_decide_how_many_leave, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(test_the_only_receiver_comes_last, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_nowhere, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_who_waits, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_others_hear, set_up, tear_down),

@@ -24,7 +24,8 @@ static int hosts_of_domain(void *arg, const struct provision_search *s,
     for (const struct host *h = w.host; h < w.host + HOSTS; h++)
         if ((h->index >= AT_HOME) == abroad)
             out[n++] = (struct provision_host){
-                h->id, {1 << 20, free_kb(h), 400, .claimed_pct = away.claimed_pct[abroad]}};
+                .id = h->id,
+                .is = {1 << 20, free_kb(h), 400, .claimed_pct = away.claimed_pct[abroad]}};
     return abroad && away.refuses ? VI_EREFUSED : n;
 }
 

@@ -45,7 +45,8 @@ static int candidates(void *arg, const struct provision_search *s,
     (void)arg, (void)s, (void)why;
     for (unsigned i = 0; i < HOSTS; i++) { /* the first has by far the most room */
         uint64_t kb = i ? 256 * 1024 : 8 * 1024 * 1024;
-        out[i] = (struct provision_host){t.host[i], {kb, kb, .capacity_pct = i ? 400 : 4000}};
+        out[i] = (struct provision_host){.id = t.host[i],
+                                         .is = {kb, kb, .capacity_pct = i ? 400 : 4000}};
     }
     return HOSTS;
 }
