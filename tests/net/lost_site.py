@@ -3,8 +3,8 @@ import glob
 import os
 from pathlib import Path
 
-from lab import wait_for
-from mortal import kill, running_on
+from lab import call, wait_for
+from mortal import kill
 
 MIB = 1 << 20
 GUESTS = {"shop-1", "shop-2"}
@@ -90,10 +90,22 @@ def contents(host):
     return {guest: disk(host, f"{guest}-xvda").read_bytes() for guest in GUESTS}
 
 
+def held_on(host):
+    return {g["name"] for g in call(host.socket, "guests", {"off": 1}) if g["status"].get("reason") == "recovered"}
+
+
+def start_originals(*hosts, guests=GUESTS):
+    """They wait for the choice, unless an operator insists."""
+    wait_for("the originals are held", lambda: set().union(*map(held_on, hosts)) == guests, 120)
+    for host in hosts:
+        for guest in held_on(host):
+            host.order("guest", "start", guest, "--yes")
+
+
 def come_back(home, receiver):
     home.start()
     wait_for("both warn", lambda: warns(home, "recovery") and warns(receiver, "recovery"), 120)
-    wait_for("the originals run", lambda: running_on(home) == GUESTS)
+    start_originals(home)
     wait_for("the home sees the other copies", lambda: receiver.name in home.violin("guests", "--all").stdout, 120)
 
 

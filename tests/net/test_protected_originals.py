@@ -29,13 +29,14 @@ def they_yield():
     receiver.order("env", "recover", "shop")
     for host in earth:
         host.start()
-    wait_for("the originals run again", lambda: running_at_home() == sorted(GUESTS), 180)
+    wait_for("the originals are held", lambda: set().union(*map(lost_site.held_on, earth)) == GUESTS, 180)
     lab.wait_members(3, earth)
-    wait_for("their hosts warn", lambda: all(lost_site.warns(h, "recovery") for h in earth if running_on(h)), 180)
+    wait_for("their hosts warn", lambda: all(lost_site.warns(h, "recovery") for h in earth if lost_site.held_on(h)))
+    assert not running_at_home()
 
     earth[0].order("env", "recover", "shop", "--choose", "recovered")
-    wait_for("they have yielded", lambda: not running_at_home() and is_joined(receiver), 180)
-    assert running_on(receiver) == GUESTS
+    wait_for("they have yielded", lambda: is_joined(receiver), 180)
+    assert running_on(receiver) == GUESTS and not running_at_home()
 
 
 @test

@@ -6,7 +6,7 @@ from pathlib import Path
 import examples
 from harness import main, part, test
 from lab import Lab, run, wait_for
-from lost_site import MIB, disk, fails, federate, power_off, start
+from lost_site import MIB, disk, fails, federate, power_off, start, start_originals
 from mortal import running_on, stays
 from replicas import archived, points
 
@@ -138,7 +138,8 @@ def the_second_site_becomes_the_home():
     written["mail"] = disk(vault, "mail-xvda").read_bytes()
     fails(vault, "env protect office --disks", "only that domain")
     fails(vault, "env recover office --adopt", "add `--yes`")
-    fails(vault, "env recover office --adopt --name lan --yes", "another name with `--name`")
+    wait_for("the home has been silent for long", lambda: "another name with `--name`" in vault.order(
+        *"env recover office --adopt --name lan --yes".split(), check=False).stderr, 180, 1)
 
     follow("Adopt the guests of a site that is gone for good")
     assert vault.json("env", "show", "office")["home"] == "venus"
@@ -161,14 +162,14 @@ def a_former_home_that_returns_loses_nothing():
     """although it had allowed the recovery, and neither site reaches the other's copy"""
     original = Path(next(Path(home.dir, "sim/disks").glob("*.img"))).read_bytes()
     home.start()
-    wait_for("the original runs", lambda: running_on(home) == {"mail"})
+    start_originals(home, guests={"mail"})
     home.federated("venus")
     vault.federated("earth")
     stays("both copies run, and apart", lambda: running_on(home) == running_on(vault) == {"mail"}
           and not pings("desk", MAIL) and not pings("client", DESK), 2)
     assert disk(home, "mail-xvda").read_bytes() == original
 
-    fails(home, "env recover office --choose original", "no host has heard")
+    fails(home, "env recover office --choose recovered", "no host has heard")
     assert home.order("env", "move", "office", "venus", check=False).returncode == 1
     home.order("guest", "stop", "mail")
     home.order("guest", "remove", "mail", "--disks", "--yes")

@@ -39,8 +39,12 @@ def restart(host):
 
 def clear_the_originals():
     """Whatever is repeated, or typed next, reaches no recovered guest."""
-    for verb, running in ("stop", set()), ("start", GUESTS):
-        assert SPARED in order(home, f"env {verb} shop").stderr and running_on(home) == running
+    assert SPARED in order(home, "env stop shop").stderr
+    fails(home, "env start shop", "an original stays off")
+    assert not running_on(home)
+    for guest in GUESTS:
+        order(home, f"guest start {guest} --yes")
+    assert running_on(home) == GUESTS
 
     fails(home, "env resize shop 1 --yes", "the originals are removed")
     fails(home, "env resize shop 1 --yes", "no original is left")

@@ -65,6 +65,8 @@ class SiteLoss:
 
         if self.returns:
             self.bring_the_home_back()
+            if self.loses_power:
+                self.each(Story.demand_that_originals_wait)
             self.each(Story.meet_again, beside=self.restart_a_host)
             self.each(Story.choose)
         else:

@@ -2,6 +2,7 @@
 
 - If no host warns of the environment, its recovery works, and brings back every guest with its bytes.
 - A recovery that skips a guest names it, and doesn't exit with 0.
+- A home that has lost its power starts no original of a recovered guest, until those are chosen.
 - Until somebody chooses, and after an adoption, no command changes the other site's guests or disks.
 - A choice deletes no disk, leaves the chosen guests running, and stops the others."""
 import collections
@@ -235,7 +236,9 @@ class Story:
         if not before.guests:
             return
 
-        command = self.give([self.receiver], f"env recover {self.env} --adopt --yes")
+        words, patience = f"env recover {self.env} --adopt --yes", iter(range(1, 9))
+        while "silent for a minute" in (command := self.give([self.receiver], words)).output and next(patience, 0):
+            clock.sleep(10)
         self.world.count("env recover --adopt", command.ok)
         after, self.is_adopted = self.at_rest(away), True
         demand(command.ok, str(command))
@@ -244,6 +247,15 @@ class Story:
                f"the adoption has changed more than the environment: {difference(before, after)}")
 
     # ---- when the home is back
+
+    def demand_that_originals_wait(self):
+        twice = running(self.at_rest(self.world.home)) & self.at_rest(self.world.away).guests.keys()
+        demand(not twice, f"the originals of {sorted(twice)} have started")
+
+    def waiting_originals(self):
+        return {guest["name"] for host in self.world.home for guest in call(host.socket, "guests", {"off": 1})
+                if env_of(guest["name"]) == self.env and guest["status"].get("reason") == "recovered"
+                and guest["status"]["state"] == "starting"}
 
     def meet_again(self):
         """Each site's commands reach only its own copies, also those that name the other's host or environment."""
@@ -289,13 +301,15 @@ class Story:
             return
 
         chosen = "recovered" if self.may_recover else self.dice.choice(["recovered", "recovered", "original"])
+        starting = self.waiting_originals() if chosen == "original" else set()
         if not self.may_recover:
             self.must(home, f"env recover {self.env} --choose {chosen}")
             self.world.count("env recover --choose", True)
         self.await_the_yield()
+        wait_for("the originals wait no longer", lambda: not starting & self.waiting_originals(), 120)
 
         after = {"original": self.at_rest(home), "recovered": self.at_rest(away)}
-        changes = difference(before[chosen], after[chosen])
+        changes = difference(without(before[chosen], starting), without(after[chosen], starting))
         demand(not changes, f"the chosen guests have changed: {changes}")
         for which in before:
             demand(not contents(before[which]) - contents(after[which]), f"the choice has deleted {which} disks")

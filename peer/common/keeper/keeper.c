@@ -225,6 +225,7 @@ static void replace(struct keeper *k, struct kept_guest *g, const struct guest_r
     g->starting = g->wiped = g->ordered = false;
     keeper_new_start(g);
     g->again = 0;
+    g->asks_receivers_until = 0;
     g->failover = FAILOVER_NONE;
     g->stays[0] = '\0';
     keeper_say(g, REASON_NONE, "");
@@ -465,6 +466,21 @@ int keeper_set_renews(struct keeper *k, struct kept_guest *g, bool renews)
         return 0;
 
     g->is.renews = renews;
+    return keeper_write(k, g);
+}
+
+bool guest_may_be_recovered(const struct kept_guest *g, vi_time now)
+{
+    return !vi_id_is_zero(&g->is.recovered_on) || now < g->asks_receivers_until;
+}
+
+int keeper_set_recovered(struct keeper *k, struct kept_guest *g, const struct vi_id *on)
+{
+    g->asks_receivers_until = 0;
+    if (vi_id_equal(&g->is.recovered_on, on))
+        return 0;
+
+    g->is.recovered_on = *on;
     return keeper_write(k, g);
 }
 

@@ -97,6 +97,8 @@ struct kept_guest {
     bool starting;
     unsigned starts; /* grows with each start: what other hosts said before doesn't count for it */
     bool cleared;    /* while starting: no other host has it, and they aren't asked again */
+    /* Until then, its start waits for its receivers to say that it wasn't recovered. */
+    vi_time asks_receivers_until;
     enum keeper_failover failover;
     enum guest_reason reason;
     char why[GUEST_WHY]; /* it isn't as it should be; "": nothing is wrong */
@@ -187,6 +189,8 @@ bool keeper_owns(const struct keeper *k, const struct vi_id *guest);
 /* Does this host mean to run it, though it may not be in the hypervisor's list now? */
 bool keeper_means_to_run(const struct keeper *k, const struct kept_guest *g);
 bool keeper_fails_over(const struct kept_guest *g);
+/* Has a receiver said so, or may one still say so? */
+bool guest_may_be_recovered(const struct kept_guest *g, vi_time now);
 void keeper_view(const struct keeper *k, const struct vi_id *guest, struct guest_view *out);
 
 /* ---- keeper.c: changing records. Each returns 0 or a vi_err. wall: the wall clock. ---- */
@@ -215,6 +219,8 @@ int keeper_change(struct keeper *k, struct kept_guest *g, const struct guest_cha
 int keeper_remember(struct keeper *k, vi_time wall, const struct hv_description *outline);
 /* Sets is.renews. It holds in memory also if it can't be written. */
 int keeper_set_renews(struct keeper *k, struct kept_guest *g, bool renews);
+/* Sets is.recovered_on, likewise, and ends the wait for the receivers. */
+int keeper_set_recovered(struct keeper *k, struct kept_guest *g, const struct vi_id *on);
 /* It runs. */
 int keeper_seen_running(struct keeper *k, struct kept_guest *g);
 /* A migrated guest has ended, and stays off. It does so in memory also if that can't be written. */
@@ -222,7 +228,8 @@ int keeper_off(struct keeper *k, struct kept_guest *g);
 /* An operator wants a migrated guest to run. If that fails it is off again, and `why` has the
  * reason. VI_EINVAL: it has no description. */
 int keeper_order_start(struct keeper *k, struct kept_guest *g);
-/* The start that is under way doesn't wait for silent hosts that may use its shared disks. */
+/* The start that is under way doesn't wait for silent hosts that may use its shared disks, nor for
+ * a choice between the guest and its recovered copy. */
 void keeper_vouch(struct kept_guest *g);
 /* Makes one attempt to start a guest that the witnesses have given to this host. */
 void keeper_fail_over(struct keeper *k, struct kept_guest *g);

@@ -29,10 +29,14 @@ enum run_verdict may_run_here(const struct run_facts *f)
         return RUN_HOST_SHUTS_DOWN;
     if (f->host_is_copy)
         return RUN_HOST_IS_COPY;
+    if (f->recovered)
+        return RUN_RECOVERED;
     if (!f->network)
         return RUN_NO_NETWORK;
     if (!f->leased)
         return RUN_NO_LEASE;
+    if (f->asks_receivers)
+        return RUN_ASK_RECEIVERS;
 
     /* This host's store may be from an old backup, or somebody has started the guest elsewhere
      * while this host was off. */
@@ -57,6 +61,10 @@ static const struct {
                         "its environment has no bridge on this host yet; if that was removed, "
                         "see `violin guest file --here`"},
     [RUN_NO_LEASE] = {REASON_NO_QUORUM, "its witnesses don't let it run here yet"},
+    [RUN_RECOVERED] = {REASON_RECOVERED, "it was recovered from a replica, and would run twice: "
+                                         "choose a copy with `violin env recover`, or use `violin "
+                                         "guest start --yes`"},
+    [RUN_ASK_RECEIVERS] = {REASON_ASKING_HOSTS, "its receivers are asked whether it was recovered"},
     [RUN_ASK_OTHERS] = {REASON_ASKING_HOSTS, "the other hosts are asked whether they have it"},
     [RUN_ELSEWHERE] = {REASON_ELSEWHERE, "another host has it"},
     [RUN_ASK_WRITERS] = {REASON_ASKING_HOSTS, "the other hosts are asked who has its shared disks"},

@@ -25,6 +25,8 @@ struct run_facts {
     bool network;   /* its environment has a bridge here */
     bool host_shuts_down;
     bool host_is_copy;            /* another machine has this host's keys, and is the original */
+    bool recovered;               /* from a replica, and no operator has said yes to this start */
+    bool asks_receivers;          /* whether it was */
     enum run_elsewhere elsewhere; /* has another host a guest like it? */
     enum run_writers writers;
     bool vouched; /* for silent hosts: by an operator's yes, or by its witnesses */
@@ -39,6 +41,8 @@ enum run_verdict {
     RUN_HOST_IS_COPY,
     RUN_NO_NETWORK,
     RUN_NO_LEASE,
+    RUN_RECOVERED,
+    RUN_ASK_RECEIVERS,
     RUN_ASK_OTHERS, /* all else is well */
     RUN_ELSEWHERE,
     RUN_ASK_WRITERS, /* all else is well, and no other host has it */

@@ -56,7 +56,8 @@ static const struct codec guest_codec = CODEC(guest_record, GUEST_ROW_MAX, F_TUP
     F_BYTES(guest_record, maker),
     F_UINT(guest_record, number, UINT8_MAX),
     F_BOOL(guest_record, head),
-    F_CUSTOM(guest_record, disks, guest_disks_write, guest_disks_read)));
+    F_CUSTOM(guest_record, disks, guest_disks_write, guest_disks_read),
+    F_OPTIONAL(F_BYTES(guest_record, recovered_on))));
 /* clang-format on */
 
 static const struct codec *const codec_of[GUEST_ROWS] = {

@@ -83,6 +83,9 @@ struct guest_record {
     struct guest_plug intent;
     /* Its protection is to end and begin anew, even while it is off. */
     bool renews;
+    /* The host which has said that the guest was recovered from a replica; zero: none. This is the
+     * original then, and starts only with an operator's yes. */
+    struct vi_id recovered_on;
 
     /* ORIGIN_MADE. job and maker are zero if it has migrated here. */
     struct vi_id job, maker;

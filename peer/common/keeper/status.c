@@ -147,7 +147,8 @@ const char *guest_reason_name(unsigned reason)
                                                      [REASON_UNDECIDED] = "undecided",
                                                      [REASON_FAILED] = "failed",
                                                      [REASON_LEFT_TO_XL] = "left-to-xl",
-                                                     [REASON_START_ORDER] = "start-order"};
+                                                     [REASON_START_ORDER] = "start-order",
+                                                     [REASON_RECOVERED] = "recovered"};
     return reason < GUEST_REASONS ? names[reason] : "unknown";
 }
 

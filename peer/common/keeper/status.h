@@ -42,6 +42,7 @@ enum guest_reason {
     REASON_FAILED,
     REASON_LEFT_TO_XL,
     REASON_START_ORDER,
+    REASON_RECOVERED,
     GUEST_REASONS
 };
 

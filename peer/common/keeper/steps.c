@@ -209,12 +209,14 @@ static void withdraw_order(const struct step *s)
         s->g->ordered = s->g->attended = false;
 }
 
-/* It isn't started when the other guest ends, because that one may only reboot. */
-static void refuse_for_disk(const struct step *s, enum run_verdict verdict, const char *why)
+/* It isn't started when another writer of its disk ends, because that one may only reboot. */
+static void refuse(const struct step *s, enum run_verdict verdict, const char *why)
 {
+    bool needs_yes = verdict == RUN_HOST_SILENT || verdict == RUN_RECOVERED;
+
     keeper_say(s->g, run_verdict_reason(verdict), why);
     s->g->again = s->now + SILENT_AGAIN;
-    if (verdict == RUN_HOST_SILENT && (s->g->ordered || (is_made(s->g) && s->g->attended)))
+    if (needs_yes && (s->g->ordered || (is_made(s->g) && s->g->attended)))
         withdraw_order(s);
     if (verdict != RUN_OTHER_WRITER || is_made(s->g))
         return;
@@ -237,6 +239,10 @@ static bool may_run(const struct step *s)
     enum run_verdict verdict;
     h->facts(h->arg, &s->g->is, &f);
     f.host_shuts_down &= !s->view.here;
+    if (!s->view.here && !s->g->vouched) {
+        f.recovered = !vi_id_is_zero(&s->g->is.recovered_on);
+        f.asks_receivers = s->now < s->g->asks_receivers_until;
+    }
     /* Witnesses only know that the guest itself runs nowhere else. That must do if nobody can be
      * asked. */
     f.vouched = s->g->vouched || (f.vouched && !s->g->attended);
@@ -260,7 +266,9 @@ static bool may_run(const struct step *s)
     if (verdict == RUN_ELSEWHERE)
         leave_to_other(s, &other);
     else if (verdict == RUN_HOST_SILENT || verdict == RUN_OTHER_WRITER)
-        refuse_for_disk(s, verdict, why);
+        refuse(s, verdict, why);
+    else if (verdict == RUN_RECOVERED)
+        refuse(s, verdict, run_verdict_text(verdict));
     else if (verdict != RUN_YES)
         wait_because(s, s->g->reason, run_verdict_text(verdict));
 

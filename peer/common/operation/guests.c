@@ -100,13 +100,15 @@ static void on_starting(struct operation *o, const struct operation_answer *a)
     struct vi_reader status = vi_field_map(a->is, "status");
     bool is_fenced =
         vi_field_is(status, "reason", "no-quorum") && !vi_field_is(status, "state", "off");
+    bool needs_yes =
+        vi_field_is(status, "reason", "host-silent") || vi_field_is(status, "reason", "recovered");
     bool reboots =
         vi_field_is(status, "state", "rebooting") && !vi_field_is(a->is, "state", "running");
 
     /* The cancellation has asked it to power off, and it still runs for a moment. */
     if (o->cancelled && vi_field_is(status, "state", "stopping"))
         op_fail(o, VI_ECANCELED, "%s is stopping", op_text(a->is, "name"));
-    else if (starting && vi_field_is(status, "reason", "host-silent")) /* only a yes ends that */
+    else if (starting && needs_yes)
         op_fail(o, VI_ESTATE, "%s still waits: %s", op_text(a->is, "name"), why);
     else if ((starting || is_fenced || reboots || is_down_for_migration(a->is)) &&
              a->now < o->until)

@@ -54,18 +54,11 @@ bool apart_bars_migration(const struct daemon *d, const struct vi_id *env, const
     return false;
 }
 
-static bool covers(const struct claim *c, const struct vi_id *guest)
-{
-    const struct vi_id former = claim_former_of(&c->is, guest);
-
-    return !vi_id_is_zero(&former) || c->is.n_formers == CLAIM_FORMERS;
-}
-
 bool apart_is_recovering(const struct daemon *d, const struct vi_id *env, const struct vi_id *guest)
 {
     for (const struct claim *c = NULL; (c = apart_next(d, c));)
         if (vi_id_equal(&c->is.env, env) && claim_asks(c) && c->in_its_domain &&
-            (c->has_guests || c->restores) && (!guest || covers(c, guest)))
+            (c->has_guests || c->restores) && (!guest || claim_covers(&c->is, guest)))
             return true;
     return false;
 }
@@ -131,6 +124,14 @@ bool apart_awaits_choice(const struct daemon *d, const struct vi_id *env)
         if (vi_id_equal(&c->is.env, env) && daemon_now() < c->undecided_until)
             return true;
     return apart_withholds_any(d, env);
+}
+
+bool apart_knows_recovery(const struct daemon *d, const struct vi_id *env)
+{
+    for (const struct claim *c = NULL; (c = apart_next(d, c));)
+        if (vi_id_equal(&c->is.env, env) && !c->is.is_closed)
+            return true;
+    return false;
 }
 
 struct vi_id apart_former_host(const struct daemon *d, const struct vi_id *guest)

@@ -28,6 +28,8 @@ bool apart_withholds(const struct daemon *d, const struct vi_id *guest);
 bool apart_withholds_any(const struct daemon *d, const struct vi_id *env);
 /* Does this host know that a recovery of the environment waits for an operator's choice? */
 bool apart_awaits_choice(const struct daemon *d, const struct vi_id *env);
+/* Does it know of one that hasn't ended? */
+bool apart_knows_recovery(const struct daemon *d, const struct vi_id *env);
 /* The host of a recovered guest's original; zero: none is known. */
 struct vi_id apart_former_host(const struct daemon *d, const struct vi_id *guest);
 /* Stands for the handover that took a disk to that domain, in the stale copy of one that yielded.

@@ -248,3 +248,8 @@ struct vi_id claim_former_of(const struct claim_record *r, const struct vi_id *g
 
     return i < r->n_formers ? r->former[i].host : (struct vi_id){0};
 }
+
+bool claim_covers(const struct claim_record *r, const struct vi_id *guest)
+{
+    return place_of(r, guest) < r->n_formers || r->n_formers == CLAIM_FORMERS;
+}

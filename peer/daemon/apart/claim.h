@@ -44,7 +44,7 @@ struct claim_record {
 /* CALL_RECOVERY */
 struct claim_question {
     struct vi_id env;
-    uint64_t epoch; /* 0: it makes no claim, and only `rivals` and `running` are wanted */
+    uint64_t epoch; /* 0: it makes no claim, and only wants to know who has the guests */
     char domain[CLAIM_DOMAIN];
     bool is_accepted; /* by the asker, for the home */
     unsigned n;
@@ -59,6 +59,10 @@ struct claim_answer {
     /* Masks: its rivals; those that run; those that yield; those that the asker's must yield to. */
     uint16_t rivals, running, yields, insists;
     uint16_t twins; /* rivals for which no choice makes either copy yield */
+    /* To a question without an epoch: the guests that its domain has recovered, and with which. */
+    bool tells_recovered;
+    uint16_t recovered;
+    uint64_t epoch;
 };
 
 extern const struct codec claim_record_codec, claim_question_codec, claim_answer_codec;
@@ -144,5 +148,7 @@ void claim_tick(struct claim *c, vi_time now);
 /* Beyond CLAIM_FORMERS, a guest has none. */
 void claim_set_former(struct claim_record *r, const struct vi_id *guest, const struct vi_id *host);
 struct vi_id claim_former_of(const struct claim_record *r, const struct vi_id *guest);
+/* Was the guest recovered, as far as the formers tell? */
+bool claim_covers(const struct claim_record *r, const struct vi_id *guest);
 
 #endif

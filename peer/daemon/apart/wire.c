@@ -33,5 +33,7 @@ const struct codec claim_answer_codec = CODEC(claim_answer, CODEC_UNBOUNDED, F_T
     F_ANY(claim_answer, yields),
     F_ANY(claim_answer, insists),
     F_ANY(claim_answer, twins),
+    F_OPTIONAL(F_BOOL(claim_answer, tells_recovered), F_ANY(claim_answer, recovered),
+        F_UINT(claim_answer, epoch, INT64_MAX)),
     F_LATER));
 /* clang-format on */

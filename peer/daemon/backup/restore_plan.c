@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "peer/base/text.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/edits/edits.h"
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/guests/guests.h"
@@ -73,6 +74,7 @@ static void make_new(struct daemon *d, struct hv_description *g, const char *nam
     drop_exclusive_options(g->options);
     hv_options_drop(g->options, "~locked=");
     hv_options_drop(g->options, "~first_name=");
+    hv_options_drop(g->options, "~" GUEST_SENT_OPTION);
     g->kept = false;
     for (unsigned i = 0; i < g->n_vifs; i++) {
         vi_rng_id(&d->rng, &random);
@@ -282,6 +284,18 @@ static void judge_silence(struct backup_job *j, const struct roster *r)
     }
 }
 
+/* Its new epoch would let it pass for a recovered guest, so that it would never yield to one. */
+static void judge_recovery(struct backup_job *j)
+{
+    const struct env *e = envs_by_id(j->d, &j->m.guest.vifs[0].environment);
+
+    if (e && apart_awaits_choice(j->d, &e->def.id) && !apart_is_recovering(j->d, &e->def.id, NULL))
+        restore_obstacle(j, VI_ESTATE,
+                         "%s was recovered, and nobody has chosen yet: use `violin env recover %s "
+                         "--choose` first, or restore the backup as a new guest with `--name`",
+                         e->def.name, e->def.name);
+}
+
 /* Violin forgets a guest of `xl` when it is stopped, unless it keeps that guest. */
 static bool original_stays_known(const struct backup_job *j, const struct roster *r)
 {
@@ -449,8 +463,10 @@ bool restore_judge(struct backup_job *j, const struct roster *r)
     judge_owner(j);
     judge_new_name(j);
     j->has_original = original_stays_known(j, r);
-    if (!j->is_new && !j->has_original && !j->recovers)
+    if (!j->is_new && !j->has_original && !j->recovers) {
         judge_silence(j, r);
+        judge_recovery(j);
+    }
     if (decided && !j->err && j->claimed_at)
         decided = original_here(j) ? release_original(j) : !is_still_protected(j);
     return decided || j->err;

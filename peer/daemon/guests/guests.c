@@ -7,6 +7,8 @@
 #include "peer/base/fail.h"
 #include "peer/common/keeper/standalone.h"
 #include "peer/daemon/apart/apart.h"
+#include "peer/daemon/envs/receivers.h"
+#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/shared/shared.h"
 #include "policy/survive/survive.h"
 
@@ -131,8 +133,21 @@ void guests_load(struct daemon *d)
     load_rows(d, ROW_OWNER);
 }
 
+/* recovery/hold.c asks them. Receivers in this domain are asked like all members, by whose.c. */
+void guests_await_receivers(struct daemon *d, struct kept_guest *g, vi_time since)
+{
+    const struct env *e = envs_by_id(d, &g->is.env);
+
+    if (!e || (abroad_is_ours(d, e) && envs_is_read_abroad(e)))
+        g->asks_receivers_until = since + RECEIVERS_WAIT;
+}
+
 void guests_boot(struct daemon *d)
 {
+    struct kept_guest *g;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        guests_await_receivers(d, g, d->started);
     guests_whose_load(d);
     keeper_booted(d->keeper, &host_machine(d)->boot_id);
 }

@@ -120,6 +120,11 @@ void guests_tell(struct daemon *d);
 /* The name by which a file of `xl` knows a guest that was renamed. False: there is no other. */
 bool guests_name_in_file(const struct kept_guest *g, char out[HV_NAME_MAX]);
 
+/* guests.c. Its start waits for the domains that may have recovered it, for a while after `since`.
+ */
+#define RECEIVERS_WAIT (30 * VI_SEC)
+void guests_await_receivers(struct daemon *d, struct kept_guest *g, vi_time since);
+
 /* whose.c */
 /* For keeper_hooks.elsewhere. A migrated guest's name counts, too: `xl` may have started it
  * elsewhere, with a new UUID. */

@@ -8,6 +8,7 @@
 #include "xen/storage_id.h"
 #include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/started.h"
+#include "peer/daemon/apart/apart.h"
 
 struct guest_record guests_made_record(const struct hv_description *desc,
                                        const struct handover_disk *disks, unsigned n)
@@ -189,13 +190,22 @@ void guests_arrived(struct daemon *d, const struct handover_guest *offered)
 
 bool guests_fail_over(struct daemon *d, const struct handover_guest *g)
 {
-    keep(d, g, false);
     struct kept_guest *kept = keeper_find(d->keeper, &g->uuid);
+    const struct vi_id recovered_on = kept ? kept->is.recovered_on : (struct vi_id){0};
+
+    keep(d, g, false);
+    kept = keeper_find(d->keeper, &g->uuid);
     if (!kept || !kept->is.len)
         return false;
 
+    (void)keeper_set_recovered(d->keeper, kept, &recovered_on);
+    guests_await_receivers(d, kept, apart_knows_recovery(d, &g->env) ? daemon_now() : d->started);
     (void)host_guests_changed(d); /* an older list isn't good enough to build or destroy a domain */
     keeper_fail_over(d->keeper, kept);
+    if (guest_may_be_recovered(kept, daemon_now())) { /* so it is started like any other guest */
+        kept->failover = FAILOVER_NONE;
+        kept->cleared = false;
+    }
     return true;
 }
 

@@ -333,7 +333,8 @@ bool guests_is_about_to_run(const struct meant *m)
 {
     enum guest_reason reason = m->status.reason;
     bool needs_operator = reason == REASON_FAILED || reason == REASON_DISK_IN_USE ||
-                          reason == REASON_HOST_SILENT || reason == REASON_PAUSED;
+                          reason == REASON_HOST_SILENT || reason == REASON_PAUSED ||
+                          reason == REASON_RECOVERED;
 
     return m->status.state == STATUS_STARTING && !needs_operator;
 }

@@ -160,6 +160,22 @@ static bool is_ruled_out(struct daemon *d, const struct kept_guest *g, const str
     return env && places_rules_against(d, env, &g->is.uuid, host, rule);
 }
 
+static bool has_only_replica(const struct daemon *d, const struct kept_guest *g,
+                             const struct vi_id *host)
+{
+    const struct vi_id receiver = host_only_receiver(d, &g->is.env, &g->is.uuid, g->is.name);
+
+    return vi_id_equal(&receiver, host);
+}
+
+static bool is_better(const struct daemon *d, const struct kept_guest *g,
+                      const struct places_host *h, const struct places_host *than)
+{
+    if (has_only_replica(d, g, &h->id))
+        return false;
+    return has_only_replica(d, g, &than->id) || h->host.free_kb > than->host.free_kb;
+}
+
 static struct place_guest size_of(const struct kept_guest *g)
 {
     struct hv_description desc;
@@ -188,7 +204,7 @@ static void on_hosts(struct places_hosts *v)
     for (const struct places_host *h = v->view; g && h < v->view + v->n; h++)
         if (h->known && !h->host.draining && h->host.free_kb >= needs_kb &&
             !vi_id_equal(&h->id, &d->me.id) && !has_failed(e, &h->id) &&
-            !is_ruled_out(d, g, &h->id, rule) && (!best || h->host.free_kb > best->host.free_kb))
+            !is_ruled_out(d, g, &h->id, rule) && (!best || is_better(d, g, h, best)))
             best = h;
 
     if (!stays_off(d, e)) {
@@ -245,11 +261,11 @@ static const struct provision_host *better_host(const struct provision_loads *l,
         if (vi_id_equal(&h->id, &l->d->me.id))
             here = h;
         else if (h->is.free_kb >= size.kb && !has_failed(e, &h->id) &&
-                 !is_ruled_out(l->d, g, &h->id, rule) &&
+                 !is_ruled_out(l->d, g, &h->id, rule) && !has_only_replica(l->d, g, &h->id) &&
                  (!best || place_is_better(&size, &h->is, &best->is)))
             best = h;
 
-    bool may_stay = here && fits_here(l->d, g);
+    bool may_stay = here && fits_here(l->d, g) && !has_only_replica(l->d, g, &here->id);
     return best && may_stay && !is_worth_leaving(&size, &here->is, &best->is) ? NULL : best;
 }
 
@@ -436,7 +452,8 @@ void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
 
     const struct kept_guest *g = anywhere ? guests_unlisted_named(d, name) : NULL;
     if (!g || guest_status(d->keeper, &g->is.uuid).state != STATUS_OFF ||
-        host_pinned(d, &g->is.uuid, g->is.name) || handover_off_obstacle(d, &g->is) ||
+        guest_may_be_recovered(g, daemon_now()) || host_pinned(d, &g->is.uuid, g->is.name) ||
+        handover_off_obstacle(d, &g->is) ||
         envs_check_grant(visitor_granted_env(d, &g->is.uuid, g->is.name), 0, NULL, NULL, 0)) {
         guests_do_start(d, call);
         return;

@@ -185,6 +185,8 @@ static void on_promoted(void *arg, int err, const char *detail)
         on_work_done(pg, VI_EFULL, "this host has no room for its record");
     else if (protected_stays_off(pg))
         leave_off(pg);
+    else if (!keeper_fails_over(keeper_find(pg->d->keeper, &pg->guest)))
+        on_work_done(pg, 0, ""); /* it may have been recovered, and the keeper waits for that */
     else
         pg->failover = FAILOVER_BUILDS;
 }

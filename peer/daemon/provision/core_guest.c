@@ -285,6 +285,11 @@ static bool may_want(const struct provision *m, const struct provision_question 
     return !err;
 }
 
+static bool is_held_original(const struct provision *m, const struct kept_guest *g)
+{
+    return !vi_id_is_zero(&g->is.recovered_on) && provision_kept_state(m, g) != GUEST_RUNNING;
+}
+
 /* Does what is asked. False: `a` is complete; else the guest's state is the answer. */
 static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
                    const struct provision_question *q, struct provision_answer *a)
@@ -297,6 +302,12 @@ static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
             a->state = GUEST_REFUSED;
             provision_say(a->why, "a guest of it was recovered, and nobody has chosen yet: see "
                                   "`violin status`");
+            return false;
+        }
+        if (kept && q->want == WANT_RUN && is_held_original(m, kept)) {
+            a->state = GUEST_REFUSED;
+            provision_say(a->why, "an original stays off, because it was recovered from a replica: "
+                                  "see `violin status`");
             return false;
         }
         if (kept && !may_want(m, q, a))

@@ -39,19 +39,12 @@ struct adoptee {
 
 /* ---- the command ---- */
 
-static bool withholds(const struct daemon *d, const struct vi_id *env)
-{
-    for (const struct claim *c = NULL; (c = apart_next(d, c));)
-        if (vi_id_equal(&c->is.env, env) && claim_withholds(c))
-            return true;
-    return false;
-}
-
-static bool is_heard(struct daemon *d, const char *domain)
+/* A peer that has only just started hasn't heard of anybody. */
+static bool may_be_alive(struct daemon *d, const char *domain)
 {
     const struct federation_domain *f = federation_find(d, domain);
 
-    return f && f->heard && daemon_now() - f->heard <= FEDERATION_STALE;
+    return f && daemon_now() - (f->heard ? f->heard : d->started) <= FEDERATION_STALE;
 }
 
 /* The points of a host that was reinstalled have the definition, which nobody else may know. */
@@ -90,17 +83,17 @@ static bool may_adopt(struct daemon *d, struct rpc_call *call, const struct env_
 
     if (abroad_is_ours(d, e))
         return rpc_refuse(call, VI_ESTATE, "this domain is the home of %s already", def->name);
-    if (!e || e->removed || withholds(d, &def->id))
+    if (!e || e->removed)
         return true;
     if (!apart_recovered_epoch(d, &def->id) && !replicas_of_env(d, &def->id))
         return rpc_refuse(call, VI_ESTATE,
                           "%s wasn't recovered in this domain: use the host that has its replicas",
                           def->name);
-    return !is_heard(d, def->home) ||
+    return !may_be_alive(d, def->home) ||
            rpc_refuse(
                call, VI_ESTATE,
-               "%s, the home of %s, has answered within the last minute: only an environment "
-               "whose home is lost can be adopted",
+               "%s, the home of %s, hasn't been silent for a minute: only an environment whose "
+               "home is lost can be adopted",
                def->home, def->name);
 }
 

@@ -17,13 +17,15 @@ struct rivals {
     struct vi_id uuid[CLAIM_PAGE];
 };
 
-/* No choice for this environment stops a guest that is in another domain's by now. */
+/* The asker may name any guest. One in another environment counts as an original only if the
+ * asker's domain has replicated it, and if that environment isn't another domain's. */
 static void add_rival(struct daemon *d, const struct claim_question *q, unsigned i,
                       const struct found_guest *g, struct rivals *r)
 {
     const struct env *its = envs_of_found(d, g);
     bool is_stray = !its || !vi_id_equal(&its->def.id, &q->env);
-    bool may_yield = !is_stray || !its || abroad_is_ours(d, its);
+    bool may_yield = !is_stray || ((!its || abroad_is_ours(d, its)) &&
+                                   replicas_were_sent(g, &q->env, q->domain));
     uint16_t bit = (uint16_t)(1U << i);
 
     r->has_strays |= is_stray;
@@ -100,6 +102,16 @@ static void note_formers(struct claim *c, const struct claim_question *q)
         claim_set_former(&c->is, &g->uuid, &g->former);
 }
 
+/* Only a host that may have replicas keeps the home's guests from starting. */
+static bool may_hold(struct daemon *d, const struct env *e, const struct vi_id *from,
+                     const struct claim_question *q)
+{
+    if (!abroad_is_ours(d, e))
+        return false;
+    return net_is_member(d, from) ? remote_member_operates(d, from)
+                                  : envs_domain_may(e, q->domain) >= RECEIVER_READS;
+}
+
 /* Returns 0, CALL_LATER or an error. */
 static int hear(struct daemon *d, const struct env *e, const struct vi_id *from,
                 const struct claim_question *q, struct rivals *r, struct claim_answer *out)
@@ -125,9 +137,12 @@ static int hear(struct daemon *d, const struct env *e, const struct vi_id *from,
     if ((err = apart_store(d, c)))
         return err;
 
-    for (unsigned i = 0; i < q->n; i++)
+    for (unsigned i = 0; i < q->n; i++) {
+        if (r->asked.originals & ~out->insists & 1U << i && may_hold(d, e, from, q))
+            recovery_hold(d, &r->uuid[i], from);
         if (out->yields & 1U << i)
             recovery_yield(d, c, &r->uuid[i], from);
+    }
     return 0;
 }
 
@@ -141,8 +156,12 @@ int recovery_answer(struct daemon *d, const struct vi_id *from, const uint8_t *b
         return VI_EPROTO;
     struct env *e = envs_by_id(d, &q.env);
     bool is_former_home = e && envs_successor(d, &q.env) && !net_is_member(d, from);
-    if (is_former_home || !may_ask(d, e, from, &q))
+    if ((is_former_home && q.epoch) || !may_ask(d, e, from, &q))
         return VI_EAUTH;
+    if (!q.epoch)
+        recovery_tell_recovered(d, &q, &a);
+    if (is_former_home)
+        return encode_as(claim_answer, &a, out, CALL_BODY_MAX);
     if (!recovery_knows_guests(d))
         return VI_EAGAIN;
 

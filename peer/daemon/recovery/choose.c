@@ -66,8 +66,10 @@ static int choose_here(struct choosing *o, const struct env *e)
             return vi_fail(VI_ENOMEM, o->why, sizeof o->why, "%s is out of memory", d->me.name);
         claim_expect_questions(latest, daemon_now());
     }
-    if (!latest)
+    if (!latest) { /* the receiver may be silent, or have adopted them */
+        o->chosen += choice == CHOICE_ORIGINAL && recovery_release(d, e);
         return 0;
+    }
 
     recovery_read_facts(d, latest, e);
     if (!claim_choose(latest, choice))
@@ -79,6 +81,8 @@ static int choose_here(struct choosing *o, const struct env *e)
     snprintf(o->domain, sizeof o->domain, "%s", latest->is.domain);
     if (apart_store(d, latest))
         return vi_fail(VI_EIO, o->why, sizeof o->why, "%s", store_error(d->store));
+    if (choice == CHOICE_ORIGINAL)
+        (void)recovery_release(d, e);
     return 0;
 }
 

@@ -11,7 +11,8 @@
 
 struct recovery {
     const struct rpc_entry *methods;
-    vi_time next_look, next_ages, next_check;
+    vi_time next_look, next_ages, next_check, next_hold;
+    unsigned hold_surveys; /* that are under way */
     LIST_HEAD(, recovering) orders;
     LIST_HEAD(, yielding) yields;
     LIST_HEAD(, watched) watched;
@@ -67,6 +68,19 @@ int recovery_search(struct daemon *d, const struct env *e, const struct claim_qu
                     uint16_t *abroad);
 void recovery_searches_turn(struct daemon *d, vi_time now);
 void recovery_searches_free(struct daemon *d);
+
+/* ---- hold.c ---- */
+
+/* on: the host that has its recovered copy; zero ends the hold. */
+void recovery_hold(struct daemon *d, const struct vi_id *guest, const struct vi_id *on);
+/* Lets all originals of the environment start. Returns whether any was held. */
+bool recovery_release(struct daemon *d, const struct env *e);
+/* Returns out, or NULL if no guest is held. */
+const char *recovery_hold_warning(struct daemon *d, char out[WARNING_TEXT]);
+/* Adds this domain's part to the answer to a question without an epoch. */
+void recovery_tell_recovered(const struct daemon *d, const struct claim_question *q,
+                             struct claim_answer *a);
+void recovery_holds_turn(struct daemon *d, vi_time now);
 
 /* ---- yield.c ---- */
 

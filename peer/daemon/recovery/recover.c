@@ -250,6 +250,10 @@ static void on_heard(struct rival_survey *s, unsigned host, int err, const struc
 {
     struct recovering *o = s->arg;
 
+    if (err == VI_EAGAIN)
+        vi_text_item(o->running, sizeof o->running, ", ",
+                     "%s can't reach its hypervisor, where originals may run",
+                     net_member_name(o->d, &s->host[host].id));
     for (unsigned i = 0; !err && i < n; i++)
         for (const struct planned_guest *g = o->plan.guest; g < o->plan.guest + o->plan.n; g++)
             if (a->running & 1U << i && vi_id_equal(&g->uuid, &guests[i].uuid))

@@ -198,6 +198,8 @@ static void look_at_claims(struct daemon *d, vi_time now)
                 warning = text;
         }
     }
+    if (!warning && LIST_EMPTY(&d->recovery->yields))
+        warning = recovery_hold_warning(d, text);
     daemon_warn(d, WARN_RECOVERY, warning ? "%s" : NULL, warning);
 }
 
@@ -213,6 +215,7 @@ void recovery_turn(struct daemon *d, vi_time now)
     if (!recovery_knows_guests(d))
         return;
 
+    recovery_holds_turn(d, now);
     recovery_yields_turn(d, now);
     recovery_searches_turn(d, now);
     if (now >= r->next_look) {

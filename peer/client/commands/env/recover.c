@@ -252,7 +252,8 @@ static const struct cli_option options[] = {
     CLI_VALUE("without", 0, "GUESTS", without, "Leave these guests out, like `test,build`."),
     CLI_VALUE("before", 0, "TIME", since,
               "Use each guest's newest point from before this time, such as `09:30` or `2h`."),
-    CLI_FLAG("force", 'F', force, "Recover guests even if their originals are known to run."),
+    CLI_FLAG("force", 'F', force,
+             "Recover guests even if their originals run, or are on a host that can't tell."),
     CLI_CHOICE("choose", 0, "COPIES", kind,
                "In the environment's home, after a recovery: let the `recovered` or the `original` "
                "guests go on, and stop the others.",

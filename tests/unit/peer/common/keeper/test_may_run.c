@@ -64,9 +64,26 @@ static void test_shared_disks(void **state)
         }
 }
 
+static void test_recovery_comes_before_any_start_but_a_failover(void **state)
+{
+    (void)state;
+    for (unsigned n = 0; n < 3 * 256; n++) {
+        struct run_facts held = facts_of(n), asking = held;
+        enum run_verdict without = may_run_here(&held);
+        if (held.takeover || (without != RUN_YES && without != RUN_ASK_OTHERS))
+            continue;
+
+        held.recovered = held.vouched = asking.asks_receivers = true;
+        assert_int_equal(may_run_here(&held), RUN_RECOVERED);
+        assert_int_equal(may_run_here(&asking), RUN_ASK_RECEIVERS);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_combination),
-                                       cmocka_unit_test(test_shared_disks)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_every_combination),
+        cmocka_unit_test(test_recovery_comes_before_any_start_but_a_failover),
+        cmocka_unit_test(test_shared_disks)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
