@@ -21,7 +21,8 @@ def begin(*words):
 
 def creation(name, run_time, guests=2, vcpus=2):
     """By default, it needs all CPUs at home."""
-    return f"env create {name} --guests {guests} --vcpus {vcpus} --memory 64 --kernel vmlinuz --run-time {run_time}".split()
+    sizes = f"--guests {guests} --vcpus {vcpus} --memory 64"
+    return f"env create {name} {sizes} --kernel vmlinuz --run-time {run_time}".split()
 
 
 def nodes(job, hosts=earth):
@@ -34,9 +35,9 @@ def computes(job):
         h.sim(f"load {name} cpu=200")
 
 
-def parked(job):
+def parked(job, hosts=earth):
     """How many of its nodes are, by the hypervisors."""
-    return sum(h.sim_guest(name)["parked"] != "0" for h, name in nodes(job))
+    return sum(h.sim_guest(name)["parked"] != "0" for h, name in nodes(job, hosts))
 
 
 def queue(host=typing):
@@ -180,19 +181,16 @@ def a_short_job_parks_a_long_one():
 
 @test
 def the_death_of_violin_unparks():
-    """the other host's lease ends, too, so that all nodes run"""
+    """also on the other host, since all nodes are parked or none"""
     typing.violin("env", "start", "first", timeout=120)
     computes("first")
     wait_for("it is parked", lambda: parked("long") == 2)
 
-    daemons = [h.pid_of("peer-child") for h in earth]
-    signal_each(daemons[:1], signal.SIGKILL)
-    wait_for("its node runs", lambda: parked("long") < 2)
-    wait_for("the new daemon parks it again", lambda: parked("long") == 2, 120)
-
-    earth[0].stop()
-    wait_for("the other node runs", lambda: typing.sim_guest(next(n for _, n in nodes("long", [typing])))["parked"] == "0", 120)
-    earth[0].start()
+    supervisor = earth[0].proc
+    supervisor.send_signal(signal.SIGSTOP)  # so it starts no new daemon yet
+    signal_each([earth[0].pid_of("peer-child")], signal.SIGKILL)
+    wait_for("all nodes run", lambda: parked("long") == 0, 120)
+    supervisor.send_signal(signal.SIGCONT)
     wait_for("it is parked again", lambda: parked("long") == 2, 120)
 
 

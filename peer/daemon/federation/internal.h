@@ -72,6 +72,7 @@ struct federation {
     bool ranks_stale;      /* members have changed: choose the representative again */
     struct gossip *gossip; /* the representatives' gossip; NULL: this host doesn't represent */
     struct vi_rng rng;
+    bool has_definition;         /* of an unknown environment, in the present datagram */
     vi_time publish_at, view_at; /* when the next summary and the next views are due */
     vi_time look_at;             /* when the load is next looked at for news */
     struct vi_id redirect[FEDERATION_REDIRECTS]; /* a ring: a new one replaces the oldest */
@@ -118,6 +119,10 @@ bool federation_room_representative(struct daemon *d, const struct vi_id *id, co
 /* Counts the sessions with hosts of another domain (NULL: of all others) that take part in no
  * environment here, without the peer `but`. */
 unsigned federation_sessions(struct daemon *d, const struct vi_id *but, const char *domain);
+
+/* copying.c */
+void represent_copy(struct daemon *d);
+void represent_take_definitions(struct daemon *d);
 
 /* representative.c */
 /* Contacts the domains of which no representative is known. Call it when a domain or its addresses

@@ -1,5 +1,5 @@
 /* Represents the domain while this host is chosen for it: runs a second gossip with the other
- * domains' representatives, and copies records between that one and the domain's own. */
+ * domains' representatives. copying.c connects that one with the domain's own. */
 #include "peer/daemon/federation/internal.h"
 
 #include <stdio.h>
@@ -74,8 +74,12 @@ static bool do_accept(void *arg, uint8_t kind, const struct vi_id *key, const st
                                .version = version,
                                .bytes = bytes,
                                .len = len};
-    if (kind == ENV_RECORD_DEFINITION)
-        return envs_good_definition(d, d->federation->gossip, &in);
+    if (kind == ENV_RECORD_DEFINITION) {
+        bool is_good = envs_good_definition(d, d->federation->gossip, &in);
+
+        d->federation->has_definition |= is_good && !envs_by_id(d, key);
+        return is_good;
+    }
     if (kind == ENV_RECORD_RULES)
         return envs_good_rules(d, &in);
     if (kind == ENV_RECORD_GRANT)
@@ -341,6 +345,9 @@ void federation_message(struct daemon *d, const struct vi_id *from, const uint8_
     ev.datagram.data = data;
     ev.datagram.len = len;
     (void)gossip_step(d->federation->gossip, daemon_now(), &ev);
+    if (d->federation->has_definition) /* its settings may be in the next datagram */
+        represent_take_definitions(d);
+    d->federation->has_definition = false;
 }
 
 /* ---- out ---- */
@@ -449,153 +456,6 @@ static void carry_out(struct daemon *d)
                 d->federation->view_at = 0;
             summary_came(d, &copy.id);
         }
-    }
-}
-
-/* ---- copying records between the two gossips ---- */
-
-/* Is it an environment that may span domains? */
-static bool shared_tag(struct daemon *d, const uint8_t tag[ENV_TAG_SIZE])
-{
-    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
-        if (!memcmp(e->def.id.b, tag, ENV_TAG_SIZE))
-            return e->def.n_allowed || strcmp(e->def.home, d->me.cert.domain);
-    return false;
-}
-
-static bool names_shared_env(struct daemon *d, const struct federation_presence *p)
-{
-    for (unsigned i = 0; i < p->n; i++)
-        if (shared_tag(d, p->envs[i]))
-            return true;
-    return false;
-}
-
-/* Are these rules or settings of an environment whose home is our domain (ours), or another one
- * (not ours)? */
-static bool rules_of(struct daemon *d, const struct gossip_record *r, bool ours)
-{
-    const struct env *e = envs_ruled_by(d, r);
-    return e && ours == !strcmp(e->def.home, d->me.cert.domain) && (!ours || e->def.n_allowed);
-}
-
-/* Domains that have heard of an environment must also hear of its last `env deny`, and its end. */
-static bool has_gone_out(const struct daemon *d, const struct gossip_record *r)
-{
-    struct gossip_record earlier;
-
-    return gossip_record_get(d->federation->gossip, r->kind, &r->key, &earlier);
-}
-
-/* The representatives' gossip is only in memory. If both sides have lost a definition, the host
- * domain reminds the home that it has gone out. */
-static bool definition_goes_out(struct daemon *d, const struct gossip_record *r)
-{
-    static struct env_definition e;
-
-    if (env_definition_decode(&e, r->bytes, r->len))
-        return false;
-    if (strcmp(e.home, d->me.cert.domain) != 0)
-        return !e.removed && federation_knows(d, e.home) && !has_gone_out(d, r);
-    return e.n_allowed || has_gone_out(d, r);
-}
-
-/* Does a record of the domain's gossip concern other domains? */
-static bool goes_out(struct daemon *d, const struct gossip_record *r)
-{
-    struct federation_presence p;
-    struct cert c;
-    if (r->kind == ENV_RECORD_DEFINITION)
-        return definition_goes_out(d, r);
-    if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION ||
-        r->kind == ENV_RECORD_GRANT)
-        return rules_of(d, r, true);
-    if (r->kind != FEDERATION_RECORD_PRESENCE ||
-        decode_signed(federation_presence, &p, r->bytes, r->len) ||
-        cert_decode(&c, p.cert, p.cert_len) || strcmp(c.domain, d->me.cert.domain))
-        return false;
-    return !p.n || names_shared_env(d, &p);
-}
-
-/* Does a record of the representatives' gossip concern our domain? */
-static bool comes_in(struct daemon *d, const struct gossip_record *r)
-{
-    static struct env_definition e;
-    struct federation_presence p;
-    struct cert c;
-    if (r->kind == FEDERATION_RECORD_STATEMENT)
-        return true;
-    if (r->kind == ENV_RECORD_DEFINITION)
-        return !env_definition_decode(&e, r->bytes, r->len) && strcmp(e.home, d->me.cert.domain) &&
-               (env_allows(&e, d->me.cert.domain) || envs_by_id(d, &e.id));
-    if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION ||
-        r->kind == ENV_RECORD_GRANT)
-        return rules_of(d, r, false);
-    /* The representatives' gossip keeps the presence of a host that has been revoked since. */
-    if (r->kind != FEDERATION_RECORD_PRESENCE || federation_gone(d, &r->key) ||
-        decode_signed(federation_presence, &p, r->bytes, r->len) ||
-        cert_decode(&c, p.cert, p.cert_len) || !strcmp(c.domain, d->me.cert.domain))
-        return false;
-
-    /* One that names only environments of third domains withdraws the one before it, too. */
-    const struct federation_host *known = federation_host_of(d, &r->key);
-    return names_shared_env(d, &p) || (known && (!p.n || names_shared_env(d, &known->said)));
-}
-
-/* Copies our domain's revocations and rollovers, so that the other domains heed them. */
-static void statement_out(struct daemon *d, const struct gossip_record *r)
-{
-    uint8_t b[1 + STATEMENT_MAX];
-    struct vi_id key;
-    if ((r->kind != KEY_RECORD_REVOCATION && r->kind != KEY_RECORD_ROLLOVER) ||
-        r->len > STATEMENT_MAX)
-        return;
-    b[0] = r->kind;
-    memcpy(b + 1, r->bytes, r->len);
-    vi_id_hash(&key, "violin statement of a domain", b, r->len + 1, NULL, 0);
-    (void)put(d->federation->gossip, FEDERATION_RECORD_STATEMENT, &key, &key, 1, b, r->len + 1, 0);
-}
-
-/* The limits are checked again here, because the domain's gossip may have records that the
- * representatives' gossip hasn't. */
-static bool has_room(struct daemon *d, const struct gossip_record *r)
-{
-    static struct env_definition e;
-    struct federation_presence p;
-    struct cert c;
-    if (r->kind == ENV_RECORD_DEFINITION)
-        return !env_definition_decode(&e, r->bytes, r->len) &&
-               federation_room_definition(d, d->gossip, &e);
-    return r->kind != FEDERATION_RECORD_PRESENCE ||
-           (!decode_signed(federation_presence, &p, r->bytes, r->len) &&
-            !cert_decode(&c, p.cert, p.cert_len) &&
-            federation_room_presence(d, d->gossip, &r->key, c.domain));
-}
-
-static void carry_over(struct daemon *d)
-{
-    struct gossip_record r, have;
-    uint8_t b[GOSSIP_RECORD_MAX];
-    size_t pos = 0;
-    while (gossip_record_next(d->gossip, &pos, &r)) {
-        statement_out(d, &r);
-        if (goes_out(d, &r))
-            (void)put(d->federation->gossip, r.kind, &r.key, &r.origin, r.version, r.bytes, r.len,
-                      r.age);
-    }
-    pos = 0;
-    while (gossip_record_next(d->federation->gossip, &pos, &r)) {
-        if (!comes_in(d, &r) ||
-            (gossip_record_get(d->gossip, r.kind, &r.key, &have) && have.version >= r.version))
-            continue;
-        memcpy(b, r.bytes, r.len);
-        if (!has_room(d, &r) ||
-            put(d->gossip, r.kind, &r.key, &r.origin, r.version, b, r.len, r.age))
-            continue;
-        if (r.kind < FEDERATION_RECORD_TRUST)
-            envs_record(d, r.kind, &r.key);
-        else
-            federation_take(d, r.kind, b, r.len, r.age);
     }
 }
 
@@ -724,7 +584,7 @@ static void represent(struct daemon *d, vi_time now)
     if (now >= f->publish_at || has_news(d, now)) {
         f->publish_at = now + FEDERATION_PUBLISH;
         publish_summary(d);
-        carry_over(d);
+        represent_copy(d);
     }
     if (now >= f->view_at) {
         f->view_at = now + FEDERATION_VIEW;

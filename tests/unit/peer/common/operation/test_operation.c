@@ -601,6 +601,32 @@ static void test_stop_looks_elsewhere_after_an_outage(void **unused)
     assert_int_equal(o.err, VI_ESTATE);
 }
 
+static void interrupt_start(bool soon, const char *jobs)
+{
+    begin("env.start");
+    answer("env.takeover", "{'guests': []}");
+    answer("env.start", "{'job': 'j'}");
+    answer("env.job", "{'phase': 'waiting', 'why': 'other jobs have the CPUs'}");
+    assert_string_equal(o.cancel.method, "env.job.cancel");
+    restart(soon);
+    refuse("guest.show", VI_ENOTFOUND);
+    answer("env.jobs", jobs);
+}
+
+static void test_a_waiting_start_is_followed_after_any_outage(void **unused)
+{
+    (void)unused;
+    interrupt_start(false, "[{'id': 'j', 'environment': 'e', 'kind': 'start'}]");
+    assert_true(asks_for("id", "j"));
+    answer("env.job", "{'phase': 'done', 'over': true}");
+    assert_true(o.over && !o.err);
+
+    interrupt_start(true, "[{'id': 'old', 'environment': 'e', 'kind': 'start', 'over': true}]");
+    answer("env.takeover", "{'guests': []}");
+    answer("env.start", "{'job': 'k'}");
+    assert_true(asks_for("id", "k"));
+}
+
 static void test_secrets_are_not_stored(void **unused)
 {
     uint8_t b[1000];
@@ -695,6 +721,7 @@ int main(void)
         cmocka_unit_test(test_only_the_same_object_is_removed),
         cmocka_unit_test(test_forgotten_work_is_judged_by_its_effect),
         cmocka_unit_test(test_silent_host_is_awaited),
+        cmocka_unit_test(test_a_waiting_start_is_followed_after_any_outage),
         cmocka_unit_test(test_secrets_are_not_stored),
         cmocka_unit_test(test_damaged_records),
         cmocka_unit_test(test_damaged_fields)};
