@@ -287,8 +287,7 @@ static int candidates(void *arg, const struct provision_search *s,
     (void)arg, (void)s, (void)why;
     for (const struct host *h = w.host; h < w.host + HOSTS; h++)
         if (w.now >= h->load_at)
-            out[n++] = (struct provision_host){.id = h->id,
-                                               .is = {1 << 20, free_kb(h), .capacity_pct = 400}};
+            out[n++] = (struct provision_host){h->id, .is = {1 << 20, free_kb(h), 400}};
     return n;
 }
 
