@@ -49,7 +49,7 @@ static bool has_gone_out(const struct daemon *d, const struct gossip_record *r)
  * domain reminds the home that it has gone out. */
 static bool definition_goes_out(struct daemon *d, const struct gossip_record *r)
 {
-    static struct env_definition e;
+    struct env_definition e;
 
     if (env_definition_decode(&e, r->bytes, r->len))
         return false;
@@ -78,7 +78,7 @@ static bool goes_out(struct daemon *d, const struct gossip_record *r)
 /* Does a record of the representatives' gossip concern our domain? */
 static bool comes_in(struct daemon *d, const struct gossip_record *r)
 {
-    static struct env_definition e;
+    struct env_definition e;
     struct federation_presence p;
     struct cert c;
     if (r->kind == FEDERATION_RECORD_STATEMENT)
@@ -118,7 +118,7 @@ static void statement_out(struct daemon *d, const struct gossip_record *r)
  * representatives' gossip hasn't. */
 static bool has_room(struct daemon *d, const struct gossip_record *r)
 {
-    static struct env_definition e;
+    struct env_definition e;
     struct federation_presence p;
     struct cert c;
     if (r->kind == ENV_RECORD_DEFINITION)

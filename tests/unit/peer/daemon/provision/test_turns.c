@@ -12,6 +12,7 @@ static struct queue {
     char nodes_in[PROVISION_DOMAIN];
     vi_time wished_at;
 } queue;
+static struct provision_job_view shown;
 
 static bool is_job(void *arg, const struct vi_id *env)
 {
@@ -130,11 +131,9 @@ static unsigned guests_on(unsigned host)
 
 static const struct provision_job_view *last_job_of(unsigned host)
 {
-    static struct provision_job_view v;
-
-    for (unsigned pos = 0; provision_job_next(w.host[host].core, &pos, &v);)
+    for (unsigned pos = 0; provision_job_next(w.host[host].core, &pos, &shown);)
         ;
-    return &v;
+    return &shown;
 }
 
 static void waits_on(unsigned host, vi_time how_long)
