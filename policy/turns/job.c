@@ -94,8 +94,11 @@ static void sum_up(struct turn_job *j)
     const struct turn_request *r = &j->wish.request;
     struct turn_shape *sum = &j->shape;
 
-    *sum = (struct turn_shape){.node_vcpus = 1,
-                               .node_kb = 1,
+    /* A plan keeps whole nodes' CPUs, also while neither a wish nor a report tells their size. */
+    const struct turn_shape planned = j->is_planned ? *sum : (struct turn_shape){0};
+
+    *sum = (struct turn_shape){.node_vcpus = (unsigned)vi_greater(1, planned.node_vcpus),
+                               .node_kb = vi_greater(1, planned.node_kb),
                                .is_movable = j->terms.run_time_s && !j->terms.has_rules,
                                .may_be_parked = j->terms.run_time_s};
     for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)

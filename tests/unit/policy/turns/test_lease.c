@@ -119,6 +119,22 @@ static void test_a_silent_host_gets_no_nodes(void **state)
     assert_ptr_not_equal(begin((struct job){.run_time_s = HOUR})->node[0].host, &w.host[1]);
 }
 
+static void test_a_place_is_kept_until_its_nodes_are_reported(void **state)
+{
+    (void)state;
+    open_world(2, 0);
+    add_node(define((struct job){0}), 0);
+    run_for(VI_MIN);
+    quick = order((struct job){.run_time_s = HOUR});
+    RUN_UNTIL(quick->stage == IS_MADE, 2 * PERIOD);
+    slow = order((struct job){.vcpus = 4, .run_time_s = 99 * HOUR});
+
+    w.host[1].is_mute = true;
+    RUN_UNTIL(runs(quick), PERIOD);
+    run_for(VI_SEC);
+    assert_int_equal(row_at(0, slow).state, TURN_WAITS);
+}
+
 static void test_a_job_is_not_refused_while_a_host_restarts(void **state)
 {
     (void)state;
@@ -358,7 +374,10 @@ static void play_mishap(void)
     case 0: kill_daemon(h); break;
     case 1: cut_off(h, true); break;
     case 2: set_observing(h, true); break;
-    case 3: h->is_mute = true; break;
+    case 3:
+        trace(h, NULL, "it falls mute");
+        h->is_mute = true;
+        break;
     default: end_job(&w.job[below(w.n_jobs)]);
     }
 }
@@ -419,6 +438,7 @@ int main(void)
         WORLD_TEST(test_lost_datagrams_end_no_lease),
         WORLD_TEST(test_a_wish_lapses_with_its_host),
         WORLD_TEST(test_a_silent_host_gets_no_nodes),
+        WORLD_TEST(test_a_place_is_kept_until_its_nodes_are_reported),
         WORLD_TEST(test_a_job_is_not_refused_while_a_host_restarts),
         WORLD_TEST(test_a_new_representative_goes_on_from_the_hosts),
         WORLD_TEST(test_so_does_one_that_has_restarted),
