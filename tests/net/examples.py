@@ -31,6 +31,7 @@ PROGRESS = re.compile("^(?:" + "|".join([
     r"\d+ of \d+ guests .*",
     r"(looking for|asking the) hosts.*",
     r"\S+ waits: .*",
+    r"(violin: )?waiting for (its turn|\S+ to fetch).*",
     r"(?!moved, )[\w ']+, \d+ of \d+ guests moved.*",
     r"\d+ guest\(s\) still wait .*",
     r"\S+ is being drained: .*",

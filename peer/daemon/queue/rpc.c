@@ -118,7 +118,7 @@ void queue_do_list(struct daemon *d, struct rpc_call *call)
 
     if (!knows_a_job(d))
         answer_without_jobs(call);
-    else if (federation_represents(d))
+    else if (representative && vi_id_equal(representative, &d->me.id))
         write_queue(d, call);
     else if (representative && !here)
         pass_on(d, call, representative);

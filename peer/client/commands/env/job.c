@@ -33,13 +33,15 @@ static void say_waiting(const msgpack_object *job, char *out, size_t cap)
     time_t until_s = (time_t)cli_get_number(job, "until_s", 0), then = time(NULL) + until_s;
     char when[32] = "";
     struct tm tm;
+    if (!cli_get(job, "why") || cli_text_is(job, "why", "")) {
+        snprintf(out, cap, "looking for hosts with free CPUs");
+        return;
+    }
 
     if (until_s && localtime_r(&then, &tm))
         strftime(when, sizeof when, until_s < DAY_S ? " until about %H:%M" : " until about %F",
                  &tm);
-    snprintf(out, cap, "waiting for its turn%s", when);
-    if (cli_text(job, "why")[0])
-        vi_text_add(out, cap, ": %s", cli_text(job, "why"));
+    snprintf(out, cap, "waiting for its turn%s: %s", when, cli_text(job, "why"));
 }
 
 void cli_job_sentence(const msgpack_object *job, const char *kind, char *out, size_t cap)
