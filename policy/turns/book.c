@@ -102,6 +102,8 @@ static void take_room(struct turns *s, vi_time now, const struct vi_id *from,
     if (news == TURN_OUTDATED)
         return;
 
+    if (was_silent)
+        h->deaf_until = 0;
     set_room(h, now, m->room);
     if (news == TURN_NEWS || was_silent)
         note_news(s->book, now + ENDING_TAKES);
@@ -188,8 +190,8 @@ static void inherit(const struct turns *s, vi_time now, struct turn_job *j, stru
 
     j->used_s = fmax(j->used_s, m->times.used_s);
     j->waited_s = fmax(j->waited_s, m->times.waited_s);
-    if (m->report.hosts > j->hosts_known) {
-        j->hosts_known = m->report.hosts;
+    if (m->report.all_nodes > j->nodes_known) {
+        j->nodes_known = m->report.all_nodes;
         j->has_lost_host = true;
     }
     if (turns_knows_all(s, now))

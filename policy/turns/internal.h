@@ -52,8 +52,9 @@ struct turn_host {
     struct vi_id id;
     struct turn_line line;
     struct turn_room is;
-    unsigned most_cpus; /* that it has had: a busy dom0 takes some only for a while */
-    vi_time deaf_until; /* it has left a plan unanswered, so it gets no nodes until then */
+    unsigned most_cpus;  /* that it has had: a busy dom0 takes some only for a while */
+    vi_time deaf_until;  /* it has left a plan unanswered, so it gets no nodes until then */
+    unsigned unanswered; /* plans, in a row */
 
     /* Within a decision. CPUs of jobs that come before the present one, and that run after it. */
     int ahead, behind;
@@ -123,7 +124,7 @@ struct turn_job {
     struct turn_spot *spot;
     struct turn_shape shape;
     bool has_lost_host; /* a silent host runs its nodes, so all do */
-    unsigned hosts_known;
+    unsigned nodes_known;
     vi_time whole_at; /* when it last had them all */
 
     /* Somebody wants a place for it. */

@@ -11,8 +11,9 @@
 
 #include "peer/base/amount.h"
 
-#define ANSWER_WITHIN (4 * VI_SEC) /* or a host is left out */
-#define DEAF_FOR      VI_MIN
+#define ANSWER_WITHIN (4 * VI_SEC)  /* or a host is left out */
+#define DEAF_LEAST    (10 * VI_SEC) /* doubled each time in a row */
+#define DEAF_MOST     (10 * VI_MIN)
 /* The report of the last node may come later than the end of the wish. */
 #define PLAN_LINGERS (2 * VI_SEC)
 #define STALLED      (2 * VI_MIN)  /* without an arrival, beside ten times a node's copy */
@@ -115,14 +116,16 @@ static void sum_up(struct turn_job *j)
     }
 }
 
-static void count_hosts(vi_time now, struct turn_job *j)
+/* A node that migrates may be reported by two hosts, or by none. */
+static void count_nodes(vi_time now, struct turn_job *j)
 {
-    j->has_lost_host &= j->shape.hosts < j->hosts_known && now - j->whole_at < LOST_FOR;
+    j->has_lost_host &= j->shape.running < j->nodes_known && now - j->whole_at < LOST_FOR;
     if (j->has_lost_host) {
         j->shape.is_movable = false;
         return;
     }
-    j->hosts_known = j->shape.hosts;
+    if (!j->is_planned || turn_job_is_wished(j))
+        j->nodes_known = j->shape.running;
     j->whole_at = now;
 }
 
@@ -164,12 +167,14 @@ static void await_confirmation(struct turn_book *b, vi_time now, struct turn_job
 
     j->is_confirmed = true;
     for (struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
+        if (x->part.is_planned && is_repeated(x))
+            x->host->unanswered = 0;
         if (!x->part.is_planned || is_repeated(x))
             continue;
 
         j->is_confirmed = false;
-        if (is_late) {
-            x->host->deaf_until = now + DEAF_FOR;
+        if (is_late && now >= x->host->deaf_until) {
+            x->host->deaf_until = now + vi_backoff(x->host->unanswered++, DEAF_LEAST, DEAF_MOST);
             x->host->is.takes_nodes = false;
         }
     }
@@ -255,7 +260,7 @@ void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double pa
     }
     forget_silent_hosts(s, now, j);
     sum_up(j);
-    count_hosts(now, j);
+    count_nodes(now, j);
 
     if (!turns_knows_all(s, now)) {
         j->has_turn = j->shape.is_active && !j->is_parked;
@@ -303,7 +308,7 @@ static struct turn_order order_for(const struct turn_job *j, const struct turn_s
     order.has_turn = j->shape.is_active || j->is_planned;
     order.parks = j->is_parked;
     order.part = x->part;
-    order.hosts = j->hosts_known;
+    order.all_nodes = j->nodes_known;
     if (j->is_parked)
         order.parked_for = j->parked_for;
     if (to) {

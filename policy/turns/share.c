@@ -81,7 +81,7 @@ static void begin_count(struct turn_share *x)
                                  .is_parked = x->order.parks,
                                  .failures = x->is.failures,
                                  .part = x->order.part,
-                                 .hosts = x->order.hosts};
+                                 .all_nodes = x->order.all_nodes};
     x->demand_pct = 0;
     x->has_new_node = x->has_migrating_node = false;
 }
@@ -197,7 +197,7 @@ static void check_lease(struct turns *s, vi_time now, struct turn_share *x)
     struct turn_order order = x->order;
 
     if (!turn_line_is_up(s, now, &x->line))
-        order = (struct turn_order){.hosts = order.hosts};
+        order = (struct turn_order){.all_nodes = order.all_nodes};
     order.parks &= s->room.parks;
     take_order(s, x, &order);
 }

@@ -41,14 +41,14 @@ struct turn_report {
     unsigned failures; /* of ordered migrations, since this host has had the job */
     /* These repeat the last order. */
     struct turn_part part;
-    unsigned hosts;
+    unsigned all_nodes;
 };
 
 struct turn_order {
     bool has_turn, parks, counts_stopped;
     struct vi_id parked_for;
     struct turn_part part;
-    unsigned hosts; /* that have running nodes of the job */
+    unsigned all_nodes; /* of the job that run, on any host */
     /* While the host has `sends_at` nodes, it migrates one of them there. Zero: none. */
     struct vi_id sends_to;
     unsigned sends_at;

@@ -119,6 +119,34 @@ static void test_a_silent_host_gets_no_nodes(void **state)
     assert_ptr_not_equal(begin((struct job){.run_time_s = HOUR})->node[0].host, &w.host[1]);
 }
 
+static void test_a_host_that_was_silent_for_a_moment_gets_nodes_again(void **state)
+{
+    (void)state;
+    open_world(2, 0);
+    w.host[1].is_mute = true;
+    slow = order((struct job){.nodes = 2, .run_time_s = HOUR});
+    run_for(PERIOD);
+    w.host[1].is_mute = false;
+    RUN_UNTIL(runs(slow), 5 * PERIOD);
+}
+
+static void test_a_node_that_has_migrated_unseen_is_not_lost(void **state)
+{
+    (void)state;
+    open_world(3, 0);
+    slow = define((struct job){.nodes = 2, .vcpus = 4, .run_time_s = 9 * HOUR, .is_pinned = true});
+    add_node(slow, 1);
+    add_node(slow, 2);
+    run_for(VI_MIN);
+
+    kill_daemon(&w.host[0]);
+    put(&slow->node[1], &w.host[1]);
+    start_daemon(&w.host[0]);
+    run_for(CALM_AFTER);
+    begin((struct job){.nodes = 3, .run_time_s = 2 * MINUTE});
+    RUN_UNTIL(is_parked(slow), PERIOD);
+}
+
 static void test_a_place_is_kept_until_its_nodes_are_reported(void **state)
 {
     (void)state;
@@ -438,6 +466,8 @@ int main(void)
         WORLD_TEST(test_lost_datagrams_end_no_lease),
         WORLD_TEST(test_a_wish_lapses_with_its_host),
         WORLD_TEST(test_a_silent_host_gets_no_nodes),
+        WORLD_TEST(test_a_host_that_was_silent_for_a_moment_gets_nodes_again),
+        WORLD_TEST(test_a_node_that_has_migrated_unseen_is_not_lost),
         WORLD_TEST(test_a_place_is_kept_until_its_nodes_are_reported),
         WORLD_TEST(test_a_job_is_not_refused_while_a_host_restarts),
         WORLD_TEST(test_a_new_representative_goes_on_from_the_hosts),

@@ -70,7 +70,7 @@ static void draw_report(struct turn_report *r)
     r->is_parked = up_to(1);
     r->failures = (uint32_t)draw_bits(32);
     draw_part(&r->part);
-    r->hosts = up_to(1024);
+    r->all_nodes = up_to(1024);
 }
 
 static void draw_order(struct turn_order *o)
@@ -80,7 +80,7 @@ static void draw_order(struct turn_order *o)
     o->counts_stopped = up_to(1);
     draw_id(&o->parked_for);
     draw_part(&o->part);
-    o->hosts = up_to(1024);
+    o->all_nodes = up_to(1024);
     draw_id(&o->sends_to);
     o->sends_at = up_to(1024);
 }
