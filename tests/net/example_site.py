@@ -7,6 +7,7 @@ import subprocess
 import logins
 import sshd
 from lab import Host, Lab, call, run, wait_for
+from seeds import DEBIAN
 
 SETTINGS = {"evaluation-period": 1, "settle-time": 0, "web-user": "daemon", "simulated-pool-size": 500 << 10}
 BOOT_SECTOR = b"\xeb\x63\x90".ljust(510, b"\0") + b"\x55\xaa"
@@ -46,8 +47,9 @@ class Site:
 
     def write_files(self) -> None:
         self.home.mkdir()
-        for name in "vmlinuz", "initrd.img", "root.img", "debian.raw":
+        for name in "vmlinuz", "initrd.img", "root.img":
             (self.home / name).write_bytes((BOOT_SECTOR + name.encode()).ljust(1 << 20, b"\0"))
+        (self.home / "debian.raw").write_bytes(DEBIAN)
         for name in "me", "ada", "bob":
             sshd.make_key(self.lab, f"home/{name}")
 

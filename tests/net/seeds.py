@@ -8,6 +8,9 @@ from lab import run
 KEYS = [f"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI{'A' * 43} jörg@lab",
         f'from="10.9.0.0/24" ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI{"B" * 43}']
 
+# As far as the choice of a guest's type goes: GRUB in the boot sector, and ext4.
+DEBIAN = ((b"GRUB ".ljust(510, b"\1") + b"\x55\xaa").ljust(1024 + 56, b"\0") + b"\x53\xef").ljust(1 << 20, b"\0")
+
 
 def disk_file(lab, name):
     """The file of a disk's true copy."""

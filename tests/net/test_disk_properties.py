@@ -65,7 +65,7 @@ def a_restore_tells_what_is_lost():
 def a_standby_without_raid_is_named():
     """by `env protection`, and before a rehearsal"""
     bridge = h1.json("env", "create", "r")["bridge"]
-    wait_for("all know it", lambda: all(len(h.json("env", "list")) == 2 for h in lab.hosts), 30)
+    wait_for("all know it", lambda: all("r" in [e["name"] for e in h.json("env", "list")] for h in lab.hosts), 30)
     with open(h3.conf) as f:
         text = f.read()
     with open(h3.conf, "w") as f:

@@ -7,7 +7,7 @@ import time
 
 from harness import main, needs, part, test
 from lab import Lab, call, run, wait_for
-from seeds import disk_file, read_seed
+from seeds import DEBIAN, disk_file, read_seed
 from sshd import make_key, read
 from terminal import at_terminal
 
@@ -16,8 +16,6 @@ h1, h2 = lab.hosts
 ada, bob, cy = (make_key(lab, name) + ".pub" for name in ("ada", "bob", "cy"))
 SMALL = "--kernel vmlinuz --memory 64 --disk 4M"
 CTRL_D = b"\x04"
-# As far as the choice of the type goes: GRUB in the boot sector, and ext4.
-DEBIAN = (b"GRUB ".ljust(510, b"\1") + b"\x55\xaa").ljust(1024 + 56, b"\0") + b"\x53\xef".ljust(1 << 20, b"\0")[:-1080]
 
 
 def do(line, h=h1):

@@ -145,7 +145,7 @@ def nothing_else():
 @test
 @needs()
 def the_operators_side():
-    """wrong grants are refused, the limits hold on every host, and HVM guests get a warning"""
+    """wrong grants are refused, the limits hold on every host, and HVM guests are refused or reported"""
     with open(restricted := lab.dir + "/restricted.pub", "w") as f:
         f.write('from="10.0.0.1" ' + read(bob + ".pub"))
     for line, words in (("physics --max-guests 1", "exceeds 1 guest"), ("physics --max-memory 64", "exceeds 64 MiB"),

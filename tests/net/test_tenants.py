@@ -30,7 +30,7 @@ def write(name, data):
 
 
 def images(h):
-    return {image["hash"] for image in h.json("image", "list")}
+    return {image["hash"] for image in h.json("image", "list") if "path" in image}
 
 
 @test
