@@ -451,7 +451,8 @@ void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
         return;
 
     const struct kept_guest *g = anywhere ? guests_unlisted_named(d, name) : NULL;
-    if (!g || guest_status(d->keeper, &g->is.uuid).state != STATUS_OFF ||
+    bool lacks_vlans = g && strstr(g->why, GUEST_LACKS_VLANS); /* only a start here reads a yes */
+    if (!g || lacks_vlans || guest_status(d->keeper, &g->is.uuid).state != STATUS_OFF ||
         guest_may_be_recovered(g, daemon_now()) || host_pinned(d, &g->is.uuid, g->is.name) ||
         handover_off_obstacle(d, &g->is) ||
         envs_check_grant(visitor_granted_env(d, &g->is.uuid, g->is.name), 0, NULL, NULL, 0)) {

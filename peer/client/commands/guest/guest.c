@@ -167,7 +167,8 @@ static const struct cli_option file_options[] = {
 
 static const struct cli_option start_options[] = {
     CLI_FLAG("yes", 'y', yes,
-             "Confirm that no silent host uses the guest's shared disks. On a standby, confirm "
+             "Confirm that no silent host uses the guest's shared disks, or that it may run "
+             "without the VLANs that it was refused for. On a standby, confirm "
              "that the guest's host is off for good, and start the guest from the copy "
              "here even if that lacks writes. They are lost then."),
     CLI_FLAG("here", 0, here,
