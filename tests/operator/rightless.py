@@ -61,7 +61,7 @@ class Rightless:
             f"guest stop {guest} --force", f"guest reboot {guest}", f"guest remove {guest} --disks --yes",
             f"guest set {guest} --memory 48", f"guest lock {guest}", f"guest rollback {guest} kept --yes",
             f"guest snapshot {guest} --remove kept --yes", f"guest backup {guest} {self.world.lab.dir}/{ENV}.tar",
-            f"disk remove {guest}-xvda --yes", f"disk detach {guest}-xvda", f"disk grow {guest}-xvda 2M",
+            f"--host {other} disk remove {guest}-xvda --yes", f"disk detach {guest}-xvda", f"disk grow {guest}-xvda 2M",
             f"migrate {guest} {self.host.name}", f"drain {other}", f"--host {other} mode auto",
             f"env stop {ENV} --force", f"env remove {ENV} --force --yes", f"env resize {ENV} 0 --force --yes",
             f"env rollback {ENV} kept --yes", f"env snapshot {ENV} --remove kept --yes", f"env move {ENV} away",
