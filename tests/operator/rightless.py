@@ -56,7 +56,9 @@ class Rightless:
         return wait_for(f"{ENV} comes to rest", stays, 240)
 
     def any_command(self):
-        guest, other = self.dice.choice(NAMES), self.dice.choice(self.others).name
+        guest = self.dice.choice(NAMES)
+        (other,) = [host.name for host in self.others for listed in call(host.socket, "guests", {"off": 1})
+                    if listed["name"] == guest]
         return self.dice.choice([
             f"guest stop {guest} --force", f"guest reboot {guest}", f"guest remove {guest} --disks --yes",
             f"guest set {guest} --memory 48", f"guest lock {guest}", f"guest rollback {guest} kept --yes",
