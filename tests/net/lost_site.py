@@ -106,7 +106,8 @@ def come_back(home, receiver):
     home.start()
     wait_for("both warn", lambda: warns(home, "recovery") and warns(receiver, "recovery"), 120)
     start_originals(home)
-    wait_for("the home sees the other copies", lambda: receiver.name in home.violin("guests", "--all").stdout, 120)
+    wait_for("the home sees the other copies", lambda: any(
+        g["host"].startswith(receiver.name) for g in call(home.socket, "guests.all", {})["guests"]), 120)
 
 
 def fails(host, words, says):

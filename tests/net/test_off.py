@@ -270,7 +270,7 @@ def it_is_listed_between_two_hosts():
     content = scribble(home)
     order = lab.spawn(home.ns, home.program, "-c", home.conf, "migrate", "shop-1", to.name, stderr=subprocess.DEVNULL)
     wait_for("its destination stands still", lambda: os.path.exists(done), 120)
-    listed = home.violin("guests", "--all", check=False).stdout
+    listed = home.violin("guests", "--all", check=False).stdout.partition("LAST SEEN")[0]
     os.kill(to.pid_of("peer-child"), signal.SIGCONT)
 
     assert "shop-1" in listed and not order.wait(180), listed

@@ -66,7 +66,7 @@ def order(words, needs, has_happened, *may_say, before=None):
 
 
 def is_named(subject, command):
-    return "aren't shown" in command.output or any(line.split()[:1] == [subject.guest]
+    return "what its guests do" in command.output or any(line.split()[:1] == [subject.guest]
                                                    for line in command.output.splitlines())
 
 

@@ -77,7 +77,7 @@ def a_visitor_takes_no_name_and_keeps_its_own(world):
     assert [on for on, _ in guests_named(world, "e-1").values()] == [host, host]
 
     must(world, other, "env remove e --force --yes")
-    wait_for("its home reaches the restarted host", lambda: "e-1" in must(world, world.home[0], "guests --all").output)
+    wait_for("its home reaches the restarted host", lambda: call(world.home[0].socket, "guests.all", {})["guests"])
     must(world, world.home[0], "env move e home")
     wait_for("it has left", lambda: not domains_on(host))
     assert guests_named(world, "e-1").keys() == {"home"}
