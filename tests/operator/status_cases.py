@@ -3,6 +3,7 @@ import re
 from pathlib import Path
 
 from command import PARTLY, Command
+from observe import domains_on
 from scripts import SMALL, case, crash, create_on, create_with_xl, ended, fail_with, host_of, must
 from stage import call, clock, wait_for
 
@@ -116,7 +117,9 @@ def absent_guests(host):
 def an_absent_hosts_guests_are_named(world):
     """Also by a host that has restarted since. They fill more than one page of a roster."""
     first, second, third = world.home
-    must(world, first, f"--host {second.name} env create e --guests 18 --kernel vmlinuz --memory 16")
+    must(world, first, "mode --domain observe")
+    assert apply(world, 18, *(f"pin e-{n} {second.name}" for n in range(1, 19, 9)),
+                 *("together " + " ".join(f"e-{n}" for n in range(low, low + 9)) for low in (1, 10))).status == 0
     must(world, first, "guest stop e-2")
     must(world, first, "guest remove e-2 --yes")
     must(world, first, "guest stop e-3")
@@ -151,7 +154,7 @@ def a_lost_partner_with_our_guests_is_a_warning(world):
     first = world.home[0]
     must(world, first, f"env create e --guests 1 {SMALL} --allow away")
     wait_for("it moves", lambda: ended(world, Command(first, "env move e away")).ok, 120, every=5)
-    lender = host_of(world, "e-1@home")
+    (lender,) = [host for host in world.away if domains_on(host)]
     switch_off(world, lender)
     clock.sleep(60)
     for host in world.home:
@@ -224,14 +227,16 @@ def a_files_rules_place_its_nodes(world):
 def a_rule_outranks_the_range(world):
     first, *others = world.home
     must(world, first, "mode --domain observe")
-    must(world, first, f"--host {first.name} env create e --guests 2 {SMALL}")
+    must(world, first, "env create e")
+    for name in "e-a", "e-b":
+        must(world, first, f"--host {first.name} guest create {name} --env e {SMALL}")
     for host in others:
         must(world, host, f"--host {host.name} guest create busy-{host.name} --env e {SMALL} --vcpus 16")
         must(world, host, f"env rule e pin busy-{host.name} {host.name}")
         host.sim(f"load busy-{host.name} cpu=1600")
-    for name in "e-1", "e-2":
+    for name in "e-a", "e-b":
         first.sim(f"load {name} cpu=10")
-    must(world, first, "env rule e spread e-1 e-2")
+    must(world, first, "env rule e spread e-a e-b")
     must(world, first, "mode --domain auto")
     wait_for("they are apart", lambda: len({g["host"] for g in call(first.socket, "guests.all", {})["guests"]
                                             if g["name"].startswith("e-")}) == 2, 1800, every=10)

@@ -26,6 +26,11 @@ static bool skip(char **text, const char *prefix)
     return is_there;
 }
 
+static bool is_either(const char *word, const char *one, const char *other)
+{
+    return !strcmp(word, one) || !strcmp(word, other);
+}
+
 static char *trimmed(char *text)
 {
     for (size_t n = strlen(text); n && text[n - 1] == ' '; n--)
@@ -123,7 +128,7 @@ static bool read_vif_pair(struct cfg_reading *r, struct cfg_device of, const cha
                           const char *value)
 {
     if (!strcmp(key, "mac"))
-        return !value[0] || read_mac(r, of, value);
+        return is_either(value, "", "00:00:00:00:00:00") || read_mac(r, of, value); /* as none */
     if (!strcmp(key, "bridge"))
         return cfg_set_place(r, &r->guest->bridge[of.number], value, of.line);
     return strcmp(key, "rate") ? cfg_add_option(r, of, key, value) : read_rate(r, of, value);
@@ -164,11 +169,6 @@ struct disk_spec {
     const char *part[DISK_PARTS];
     unsigned position;
 };
-
-static bool is_either(const char *word, const char *one, const char *other)
-{
-    return !strcmp(word, one) || !strcmp(word, other);
-}
 
 static bool is_format(const char *word)
 {
