@@ -73,6 +73,11 @@ def errors_at(host, calls):
     return errors[1:]
 
 
+def stop_nodes():
+    r = earth.violin("env", "stop", "job", check=False, timeout=200)
+    assert r.returncode == (4 if "plain" in running(*lab.hosts) else 0), r
+
+
 @test
 def they_are_listed():
     """on each host of their home, also after a migration there; an edit that waits keeps all of them at home"""
@@ -102,7 +107,7 @@ def they_are_listed():
     wait_for("it knows the environment", lambda: second.json("env", "list"))
     venus.violin("migrate", "job-2@earth", second.name)
     wait_for("their domain knows its new host", lambda: second.name in str(venus.json("env", "show", "job")["hosts"]))
-    earth.violin("env", "stop", "job", timeout=200)  # Its home may not have heard of that host yet.
+    stop_nodes()  # Its home may not have heard of that host yet.
     assert running(venus, second) == {"plain"}
     earth.violin("env", "start", "job", timeout=200)
 
@@ -179,7 +184,7 @@ def changes_need_operate():
 def they_start_within_the_limits():
     """which count the guests of all hosts there"""
     earth.violin("guest", "reboot", "job-1")
-    earth.violin("env", "stop", "job")
+    stop_nodes()
     assert running(venus, second) == {"plain"} and listed()["job-1"]["state"] == "off"
     earth.violin("guest", "start", "job-2")
     limit(guests=2)
@@ -268,7 +273,7 @@ def a_grant_binds_only_visitors():
     limit(guests=4)
     lodge("tenant")
     venus.violin("guest", "stop", "tenant", "--force")
-    earth.violin("env", "stop", "job")
+    stop_nodes()
     earth.violin("env", "grant", "job", "--owner", "ada", "--ssh-key", make_key(lab, "ada") + ".pub",
                  "--max-memory", "128", "--include", "all")
     end_at(1)

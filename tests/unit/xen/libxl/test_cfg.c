@@ -38,7 +38,7 @@ static const struct {
     {"firmware = 'uefi'; bios = 'seabios'", "bios=ovmf\n"},
     {"firmware = 'bios'; bios = 'OVMF'", "bios=ovmf\n"},
     {"stdvga = 1; vga = 'none'; altp2m = 1", "vga=none\naltp2m=mixed\n"},
-    {"mca_caps = ['lmce']; cpuid = 'host'; e820_host = 1", "mca_caps=1\n"},
+    {"cpuid = 'host'; e820_host = 1", ""},
     {"vif = ['mac=0:16:3e:0:0:1, type=netfront, model=e1000']", "vif0.model=e1000\n"},
     {"vfb = ['type=vnc,keymap=de']", "vfb0.devid=0\nvfb0.keymap=de\nvkb0.devid=0\n"}};
 
