@@ -42,7 +42,7 @@ class Rightless:
             shown = call(host.socket, "env.show", {"name": ENV})
             yield host.name, [shown.get(key) for key in SETTINGS], call(host.socket, "env.rules", {"name": ENV})
             yield [(guest["name"], guest["domid"]) for guest in domains_on(host) if env_of(guest["name"]) == ENV]
-            yield [(disk["id"], disk["size"], disk.get("guest"), disk.get("snapshots"))
+            yield [(disk["name"], disk["id"], disk["size"], disk.get("guest"), disk.get("snapshots"))
                    for disk in call(host.socket, "disk.list", {})["disks"] if env_of(disk["name"]) == ENV]
             yield [call(host.socket, "guest.show", {"guest": guest["uuid"]}).get("lock")
                    for guest in call(host.socket, "guests", {"off": 1}) if env_of(guest["name"]) == ENV]
@@ -83,6 +83,7 @@ class Rightless:
         for rights in "none", "env":
             self.delegate(rights)
             before = self.at_rest()
+            assert all(f"{guest}-xvda" in str(before) for guest in NAMES), f"a disk isn't watched: {before}"
             for _ in range(commands // 2):
                 command = self.give(self.host, self.any_command())
                 self.world.note(KIND)
