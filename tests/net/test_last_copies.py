@@ -180,6 +180,8 @@ def guests_avoid_their_only_receiver():
 
 @test
 def the_receiver_warns_if_there_was_no_other_place():
+    h3.sim("destroy ballast")
+    wait_for("the ballast is gone", lambda: not h3.status().get("unmanaged_guests"))
     h3.order("drain", "--wait")
     wait_for("it warns", lambda: "is on the guest's own host" in warnings(h2))
     h1.order("env", "replicate", "shop", "--now")
