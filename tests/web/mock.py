@@ -166,6 +166,10 @@ class Domain:
                 "guests": guests, "unasked": 0,
                 "hosts": [{"host": h["name"], "id": h["id"], "watchdog": True, "no_room": 0, "witness_for": 3, "standby_for": 2} for h in self.hosts]}
 
+    def queue(self):
+        return {"jobs": [{"name": "render", "domain": "lab.example.org", "id": "%032x" % 2, "state": "running", "vcpus": 8,
+                          "used_s": 600, "waited_s": 60, "run_time_s": 3600}]}
+
     def domains(self):
         return {"domains": [{"domain": "lent.example.org", "state": "federated", "limit_guests": 8, "limit_memory_mib": 4096,
                              "limit_cpu_pct": 400}]}
