@@ -81,6 +81,17 @@ def so_does_a_read_only_disk():
 
 
 @test
+@needs(so_does_a_read_only_disk)
+def a_standby_gets_it():
+    do("env rule office never desk host1")
+    do("env protect office --wait")
+    (guest,) = h1.json("env", "protection", "office")["guests"]
+    assert h3.name in guest["standbys"], guest
+    wait_for("it has what the guest needs", lambda: images(h2) <= images(h3))
+    do("env unprotect office")
+
+
+@test
 @needs(site)
 def an_owner_gets_no_address_of_the_operators_guests():
     """from another host or the same, while its own address works"""
