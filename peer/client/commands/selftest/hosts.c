@@ -127,7 +127,8 @@ static bool may_operate(struct selftest *t)
 
     const char *self = selftest_text(t->answer, "host");
     bool stays_here = t->n_hosts == 1 && !strcmp(t->host[0], self);
-    return stays_here || is_true(t->answer, "may_operate") ||
+    t->may_operate = is_true(t->answer, "may_operate");
+    return stays_here || t->may_operate ||
            selftest_fail(t,
                          "%s may not operate other hosts: use the command on the domain's first "
                          "host, or `violin delegate %s operate` there",

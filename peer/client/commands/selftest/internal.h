@@ -35,6 +35,7 @@ struct selftest {
     char host[CLI_ARGS_MAX][SELFTEST_TEXT];
     bool lacks_dom0_mem[CLI_ARGS_MAX];
     unsigned n_hosts;
+    bool may_operate;
     bool simulated; /* so the guest runs no program */
 
     struct selftest_image kernel, ramdisk;

@@ -98,8 +98,13 @@ bool selftest_prepare(struct selftest *t)
     selftest_say(t, "environment %s", t->name);
     if (!t->simulated)
         selftest_say(t, ", Linux %s", selftest_text(t->report, "kernel"));
-    if (!add_image(t, &t->kernel, "kernel") || !add_image(t, &t->ramdisk, "ramdisk") ||
-        !selftest_run(t, "env", "create", t->name, "--priority", "0"))
+    if (!add_image(t, &t->kernel, "kernel") || !add_image(t, &t->ramdisk, "ramdisk"))
+        return false;
+
+    bool is_created = t->may_operate /* which a priority needs */
+                          ? selftest_run(t, "env", "create", t->name, "--priority", "0")
+                          : selftest_run(t, "env", "create", t->name);
+    if (!is_created)
         return false;
 
     return t->simulated ||
