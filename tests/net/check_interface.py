@@ -260,7 +260,7 @@ revoke nosuch --why test
 revoke here --json
 delegate nosuch admit --ttl 1d
 delegate here nosuch
-delegate here admit,renew --ttl 30d --json
+delegate here admit,renew,operate --ttl 30d --json
 domains --json
 federate
 federate --card --json
