@@ -196,12 +196,11 @@ def the_representative_abroad_restarts_as_a_recall_begins(world):
         world.lab.set_network(delay_ms=100)
         command = Command(world.home[0], f"env move e{n} home")
         host = world.hosts[await_log(world, rf"(host\d) logs: move of e{n} to another domain: asking the hosts")[1]]
-        if awaits_answer:
-            clock.sleep(0.3)
-        else:
-            world.lab.cut([(world.home[0], host)], True)
-            clock.sleep(0.3)
-            world.lab.cut([(world.home[0], host)], False)
+        deaf = [(host, other) for other in world.away if other is not host]  # so that it gets no further
+        deaf += [] if awaits_answer else [(world.home[0], host)]
+        world.lab.cut(deaf, True)
+        clock.sleep(0.3)
+        world.lab.cut(deaf, False)
         crash(host)
         assert ended(world, command).ok, str(command)
 
