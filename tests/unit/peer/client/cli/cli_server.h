@@ -412,6 +412,8 @@ static inline void empty(const char *method, uint64_t id, struct vi_writer *w)
         !strcmp(method, "guests") || strstr(method, ".list") || !strcmp(method, "revocations") ||
         !strcmp(method, "events") || !strcmp(method, "trace"))
         vi_write_array(w, 0);
+    else if (!strcmp(method, "env.unprotect"))
+        value(w, "{'protect': 'no'}");
     else
         vi_write_map(w, 0);
 }

@@ -224,11 +224,10 @@ static const struct {
     {"env rehearse web host3 --yes",
      "env.snapshots {env web}\nenv.rehearse {name web host host3}\n"},
     {"env show web", "env.show {name web}\n"},
-    {"env remove web --yes",
-     "env.show {name web}\nenv.snapshots {env web}\nabsent {}\nenv.show {name "
-     "web}\nenv.remove {name web}\n"},
+    {"env remove web --yes", "env.show {name web}\nenv.snapshots {env web}\nenv.show {name "
+                             "web}\nenv.remove {name web}\n"},
     {"env remove web --force",
-     "env.show {name web}\nabsent {}\nenv.show {name web}\nenv.remove {name web force 1}\n"},
+     "env.show {name web}\nenv.show {name web}\nenv.remove {name web force 1}\n"},
     {"env start web", "env.takeover {name web}\nenv.start {name web}\n"},
     {"env stop web --force", "env.stop {name web force 1}\n"},
     {"env jobs", "env.jobs {}\n"},
@@ -246,7 +245,7 @@ static const struct {
      "10.9.0.0/24 on_poweroff  on_reboot  on_crash }\n"},
     {"env allow web b.example", "env.allow {name web domain b.example allow 1}\ndomains {}\n"},
     {"env allow web b.example --json", "env.allow {name web domain b.example allow 1}\n"},
-    {"explain g1", "explain {guest g1}\nprotection {}\n"},
+    {"explain g1", "explain {guest g1}\nqueue {}\nprotection {}\n"},
     {"events", "events {after 0 limit 50}\n"},
     {"events --after 9 --limit 2", "events {after 9 limit 2}\n"},
     {"handover list", "handover.list {}\n"},
