@@ -70,10 +70,11 @@ def a_drain():
         wait_for("the remedy", lambda: f"--bridge {bridge}" in h1.violin("guests").stdout + str(guest(h1, name)), 30)
     h1.violin("env", "create", "nat", "--bridge", "virbr0")
     h1.violin("env", "create", "lonely", "--bridge", "none")
-    h1.violin("drain", "--wait", timeout=180)
+    h1.violin("drain", "--wait", timeout=180, check=False)
     assert h1 not in lab.where("natted") + lab.where("alone")
     wait_for("its own gateway", lambda: reaches(f"{lab.prefix}g-natted", "192.168.122.254"), 30)
     says(h1, "drain", "a LAN that guests on other hosts reach only through this one")
+    assert h1.violin("drain", "--wait", timeout=180, check=False).returncode == 4
     h1.violin("undrain")
 
 

@@ -113,7 +113,13 @@ def rehearsal():
     os.write(keyboard, b"\n")
     r = subprocess.run([h1.program, "-c", h1.conf, "env", "rehearse", "shop", "host2"], stdin=terminal, capture_output=True, text=True, timeout=60)
     assert r.returncode == 1 and "nothing was done" in r.stderr, r
+    h1.violin("delegate", "host3", "env")
+    for h in h2, h3:
+        h.learns(h3, "operate", has=False)
     assert "use the command there" in refused(h3, "env", "rehearse", "shop", "host2", "--yes")
+    h1.violin("delegate", "host3", "env,operate")
+    for h in lab.hosts:
+        h.learns(h3, "operate")
     assert "no guest" in refused(h3, "env", "rehearse", "shop", "--yes")
     stands(h1, "holds")
     r = h1.json("env", "rehearse", "shop", "host2", "--yes")

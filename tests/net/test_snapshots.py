@@ -338,6 +338,9 @@ def the_only_host_of_stopped_guests_keeps_their_snapshots():
     violin("env stop lone")
     violin("guest snapshot lone-1 kept")
 
+    h1.violin("delegate", h2.name, "env,operate")
+    h1.violin("delegate", h3.name, "env,operate")
+    wait_for("it may operate", lambda: "operate" not in host.violin("env", "priority", "lone", 50, check=False).stderr)
     refused("env remove lone", "snapshots", host)
     violin("env remove lone --force", host)
     wait_for("its disk is deleted", lambda: not disk(host, "lone-1-xvda"))
@@ -348,7 +351,8 @@ def the_only_host_of_stopped_guests_keeps_their_snapshots():
 def a_host_is_lost():
     kill(h3)
     refused("env snapshot shop late", "host3")
-    assert "host3" in violin("env snapshots shop") and "late" not in names("guest", guest_on(h1))
+    listed = h1.violin("env", "snapshots", "shop", check=False)
+    assert listed.returncode == 4 and "host3" in listed.stderr and "late" not in names("guest", guest_on(h1)), listed
 
 
 if __name__ == "__main__":

@@ -32,7 +32,7 @@ def audit(host, method, *subject):
 
 @test
 def environments_run():
-    lab.form()
+    lab.form(invitation=[])
     with open(kernel := os.path.join(lab.dir, "vmlinuz"), "w") as f:
         f.write("a kernel")
     h1.violin("image", "add", kernel)
@@ -144,7 +144,7 @@ part("repeated")
 
 @test
 def a_refusal_is_recorded_once_although_its_question_comes_again():
-    lab.form()
+    lab.form(invitation=[])
     h1.stop()
     h1.start({"VIOLIN_FAULT": "remote.refused:stop"})
     wait_for("host2 reaches it", lambda: h2.json("-H", "host1", "status"))

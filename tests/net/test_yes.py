@@ -402,6 +402,9 @@ def an_adoption():
         lost_site.create_shop(home)
         lost_site.replicate_abroad(home, receiver, "away")
         lost_site.lose_and_recover(home, receiver)
+        do(receiver, "env create taken")
+        wait_for("the home has been silent for long", lambda: "another name with `--name`" in receiver.violin(
+            *"env recover shop --adopt --name taken --yes".split(), check=False).stderr, 180, 1)
         need_yes(lab, of_operator(receiver), OF_RECOVERY)
 
 

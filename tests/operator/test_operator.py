@@ -77,7 +77,7 @@ def restored_disks_are_told_apart():
 @test
 def a_refusal_needs_a_true_reason():
     def complaint(error, *jobs, they_began=0):
-        command = SimpleNamespace(ok=False, hung=False, began=0, took=1, error=error)
+        command = SimpleNamespace(ok=False, status=1, hung=False, began=0, took=1, error=error)
         action = SimpleNamespace(kind="guest remove", job="guest.remove", guest="web", disk=None, command=command)
         others = [SimpleNamespace(kind=job, job=job, command=SimpleNamespace(began=they_began)) for job in jobs]
         return refusals.complaint(refusals.Case(action, others, [shop()], []))

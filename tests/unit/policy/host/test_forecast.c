@@ -228,13 +228,13 @@ static void test_summary_of_later(void **unused)
     struct policy_load got;
     struct vi_writer w;
     (void)unused;
-    for (unsigned fields = 9; fields <= 17; fields++) {
+    for (unsigned fields = 9; fields <= 18; fields++) {
         vi_writer_init(&w, b, sizeof b);
         vi_write_array(&w, fields);
         vi_write_uint(&w, 1);
         for (unsigned k = 1; k < fields; k++)
             vi_write_uint(&w, 5);
-        assert_int_equal(policy_summary_decode(&got, b, w.len) == 0, fields >= 10 && fields <= 16);
+        assert_int_equal(policy_summary_decode(&got, b, w.len) == 0, fields >= 10 && fields <= 17);
     }
 }
 
