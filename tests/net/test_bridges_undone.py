@@ -81,8 +81,12 @@ def only_on(h):
 
 
 def is_refused(h, line):
-    r = h.order(*line.split(), check=False)
-    assert r.returncode == 1 and "nobody would start web" in r.stderr, r
+    """A host that has just restarted counts as lacking the LAN for a moment, which is refused first."""
+    def refusal():
+        r = h.order(*line.split(), check=False)
+        assert r.returncode == 1, r
+        return "a moment ago" not in r.stderr and r.stderr
+    assert "nobody would start web" in wait_for("all hosts have the LAN", refusal, 120)
 
 
 def is_removed():
