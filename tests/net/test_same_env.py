@@ -116,11 +116,14 @@ def removed_while_a_host_was_away():
     """the host shows the environment and warns, and its guest keeps its network until it is shut down"""
     bridge = h1.json("env", "create", "old")["bridge"]
     wait_for("all know it", lambda: agreed("old"), 20)
+    h3.link(False)  # the removal would be refused if the others knew of its guest
     lab.guest(h3, "left", "10.5.0.1", bridge, memory=64, maxmem=64, used=32)
     wait_for("the guest is known", lambda: [g for g in h3.json("guests") if g["environment"] == "old"], 20)
     h3.stop()
-    wait_for("host3 is away", lambda: not h1.json("env", "show", "old")["hosts"], 60)
+    lab.wait_members(2, [h1, h2])
+    wait_for("host3 is away", lambda: any(m["state"] == "dead" for m in h1.json("members")), 60)
     assert "host3 is absent" in h1.violin("env", "remove", "old", "--yes").stderr
+    h3.link(True)
     h3.start()
     wait_for("it is shown", lambda: any("environment old was removed" in w and "left" in w for w in h3.status()["warnings"]), 40)
     wait_for("only host3 has it", lambda: bridges("old") == [[], [], [bridge]], 20)
