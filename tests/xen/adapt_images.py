@@ -14,6 +14,7 @@ MPI_PLUGINS = """allocator_* bml_r2 btl_self btl_tcp coll_basic coll_libnbc errm
 ess_pmi filem_raw grpcomm_direct iof_hnp iof_orted odls_default oob_tcp plm_rsh pml_ob1 pmix_ext3x reachable_weighted
 regx_fwd rmaps_round_robin rml_oob routed_radix schizo_ompi schizo_orte shmem_mmap state_app state_hnp
 state_orted topo_basic""".split()
+NFS_PROGRAMS = ["exportfs", "rpc.mountd"]
 RSH = '#!/bin/sh\nto=$1; shift; echo "$*; exit" | nc "$to" 514\n'
 
 DOM0_PACKAGES = """systemd-sysv dbus udev kmod procps iproute2 e2fsprogs zstd socat linux-image-amd64 xen-utils-{xen}
@@ -63,8 +64,9 @@ def bootstrap(images, name, variant, packages):
     return debian
 
 
-def mpi_guest(images):
-    """The lab's guest with Open MPI and LAMMPS. Returns the image's name."""
+def mpi_guest(images, nfs=False):
+    """The lab's guest with Open MPI and LAMMPS, and perhaps both ends of NFS. Returns the image's name."""
+    name = "nfs.cpio.zst" if nfs else "mpi.cpio.zst"
     debian = bootstrap(images, "mpi", "extract", MPI_PACKAGES)
     root, lib = debian.fresh("guest"), debian.pkgs + LIB
     for program in ("orterun", "orted", "lmp"):
@@ -75,13 +77,16 @@ def mpi_guest(images):
     debian.copy_binary(root, lib + "/pmix2/lib/pmix/pmix_mca_pcompress_zlib.so")
     shutil.copytree(debian.pkgs + "/usr/share/openmpi", root + "/usr/share/openmpi", symlinks=True)  # its messages
     images.script(root, "bin/rsh", RSH)
+    for program in NFS_PROGRAMS if nfs else ():
+        server = bootstrap(images, "nfs", "extract", ["nfs-kernel-server"])
+        server.copy_binary(root, f"{server.pkgs}/usr/sbin/{program}")
     images.busybox(root)
-    images.copy_modules(root, ["xen-netfront"])
+    images.copy_modules(root, ["xen-netfront", *(["nfsd", "nfsv4"] if nfs else [])])
     images.guest_files(root)
     images.pack(root, debian.path("mpi.cpio"))
     # Packed, because a booting guest holds both the image and its files.
-    sh("zstd", "-qf", "-9", debian.path("mpi.cpio"), "-o", os.path.join(images.share, "images", "mpi.cpio.zst"))
-    return "mpi.cpio.zst"
+    sh("zstd", "-qf", "-9", debian.path("mpi.cpio"), "-o", os.path.join(images.share, "images", name))
+    return name
 
 
 def package(images, name):

@@ -121,6 +121,12 @@ check-cluster: need-cloud
 	$(Q)$(MAKE) all
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 cluster "$(PYTHON) tests/xen/check_cluster.py"
 
+# An MPI job in user-mode Linux outlives 20 minutes of parking, beside one that is paused.
+.PHONY: check-parked
+check-parked: need-xen need-xen-adapt
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 parked "$(PYTHON) tests/xen/check_parked.py $(BUILD)/violin"
+
 # Hosts shut down and start beside Debian's xendomains: each guest runs once, with its newest disks.
 .PHONY: check-shutdown
 check-shutdown: need-xen
