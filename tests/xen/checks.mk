@@ -148,5 +148,5 @@ check-xen-operate: need-xen
 # Real Xen hosts: mode auto with real programs, also on an installed Debian with the package. FACTS="NAMES" plays only those.
 .PHONY: check-xen-adapt
 check-xen-adapt: need-xen need-xen-adapt
-	$(Q)$(MAKE) all $(if $(filter-out clusters mpi,$(or $(FACTS),all)),deb)
+	$(Q)$(MAKE) all $(if $(filter-out clusters mpi jobs turns,$(or $(FACTS),all)),deb)
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-adapt "$(PYTHON) tests/xen/check_adapt.py $(BUILD)/violin $(FACTS)"
