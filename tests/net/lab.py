@@ -155,6 +155,12 @@ class Host:
             kw["env"] = {**os.environ, "VIOLIN_CLOCK": str(self.clock), **(kw.get("env") or {})}
         return run("ip", "netns", "exec", self.ns, self.program, "-c", self.conf, *args, check=check, **kw)
 
+    def partly(self, *args, timeout=300):
+        """Gives a command that must end with status 4, and returns all that it says."""
+        r = self.violin(*args, check=False, timeout=timeout)
+        assert r.returncode == 4, r
+        return r.stdout + r.stderr
+
     def order(self, *args, check=True, timeout=300):
         """Gives a command, and repeats it only while its error ends with the advice to try again."""
         end = time.monotonic() + timeout

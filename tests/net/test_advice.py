@@ -260,7 +260,7 @@ def a_guest_that_could_not_be_protected():
     guest(h2, "exposed")
     h3.stop()
     h1.violin("revoke", h3.name, "--yes")
-    h1.violin("env", "protect", "of-exposed", timeout=120)
+    h1.partly("env", "protect", "of-exposed")
     wait_for("its host warns", lambda: "waits for three hosts" in str(h2.status()["warnings"]), 120)
     stays("the others hear of it", h2.status, 5)
     h2.stop()

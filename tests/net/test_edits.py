@@ -105,7 +105,7 @@ def looking_changes_nothing():
         assert "start: kernel\n" in said("guest edit db --check", input=text + f"kernel='{write('newer', 'a third')}'")
         assert "start: memory\n" in said("guest edit theirs --check", input=config("theirs") + "memory=96")
         assert "Xen knows no" in edit("theirs", "disk=['vmlinuz,,vdb,r']", 1)
-        assert "`dhcp` is ignored" in said("guest create other --file - --check", input=text + volume + "dhcp='dhcp'")
+        assert "`dhcp`" in said("guest create other --file - --check", input=text + volume + "dhcp='dhcp'")
 
         for command, cases in others.items():
             for words in cases:

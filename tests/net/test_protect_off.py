@@ -200,7 +200,7 @@ def a_stop_without_the_standby_warns():
     """since that starts the guest"""
     owner, standby, _ = roles()
     owner.link(False)
-    assert "a failover may start it" in owner.violin("guest", "stop", "shop-1", "--force", timeout=180).stderr
+    assert "a failover may start it" in owner.partly("guest", "stop", "shop-1", "--force")
     wait_for("it has", lambda: where() == [standby], 120)
     owner.link(True)
 

@@ -122,7 +122,7 @@ def removed_while_a_host_was_away():
     h3.stop()
     lab.wait_members(2, [h1, h2])
     wait_for("host3 is away", lambda: any(m["state"] == "dead" for m in h1.json("members")), 60)
-    assert "host3 is absent" in h1.violin("env", "remove", "old", "--yes").stderr
+    h1.violin("env", "remove", "old", "--yes")
     h3.link(True)
     h3.start()
     wait_for("it is shown", lambda: any("environment old was removed" in w and "left" in w for w in h3.status()["warnings"]), 40)

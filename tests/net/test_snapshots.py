@@ -351,8 +351,7 @@ def the_only_host_of_stopped_guests_keeps_their_snapshots():
 def a_host_is_lost():
     kill(h3)
     refused("env snapshot shop late", "host3")
-    listed = h1.violin("env", "snapshots", "shop", check=False)
-    assert listed.returncode == 4 and "host3" in listed.stderr and "late" not in names("guest", guest_on(h1)), listed
+    assert "host3" in h1.partly("env", "snapshots", "shop") and "late" not in names("guest", guest_on(h1))
 
 
 if __name__ == "__main__":
