@@ -44,7 +44,8 @@ def drains():
     """all guests leave in mode observe, too; who drains takes none; undrain ends it"""
     assert h1.status()["mode"] == "observe"
     r = h1.violin("drain", "host1", "--deadline", "10m", "--wait", timeout=120)
-    assert "being drained: 3 guest(s)" in r.stdout and r.stdout.strip().endswith("no guest of an environment is here"), r
+    assert "being drained: 3 guest(s)" in r.stdout and "no guest of an environment is here\n" in r.stdout, r
+    assert r.stdout.strip().splitlines()[-1].startswith("authority  the only copy"), r
     for n in range(3):
         assert [h.name for h in lab.where(f"g{n}")] in (["host2"], ["host3"]), n
     wait_for("it is drained", lambda: h1.status()["draining"] == "drained", 30)
