@@ -174,7 +174,8 @@ def verdict(case: str, system: str, figures: dict[str, dict[str, float]]) -> str
              "turnaround": own["turnaround"] <= queue["turnaround"] + TURNAROUND_ABOVE,
              "later_pct": own["later_pct"] <= LATER_PCT_MOST}
     missed = ", ".join(name for name, is_met in holds.items() if not is_met)
-    return f"delay ÷ queue-shortest's {ratio:.2f}, aim {DELAY_AIMS[case]}: {f'missed {missed}' if missed else 'all met'}"
+    outcome = f"missed {missed}" if missed else "all met"
+    return f"delay ÷ queue-shortest's {ratio:.2f}, aim {DELAY_AIMS[case]}: {outcome}"
 
 
 def show(report: Report, case: str, figures: dict[str, dict[str, float]]) -> None:
@@ -196,7 +197,8 @@ def main() -> None:
 
     report = Report("jobs")
     report.notes = {"trace": os.path.basename(trace or ""), "made_up": not trace, "seed": seed,
-                    "busy_trace": os.path.basename(os.environ.get("BUSY_TRACE", "")), "busy": os.environ.get("BUSY", ""),
+                    "busy_trace": os.path.basename(os.environ.get("BUSY_TRACE", "")),
+                    "busy": os.environ.get("BUSY", ""),
                     "streams": os.environ.get("STREAMS", ""), "impatient": IMPATIENT, "definitions": DEFINITIONS}
     print(f"jobs: {trace or 'made up; the aims are for a real log'}")
     print(f"{'case':13} {'system':14} {' '.join(UNITS)}")

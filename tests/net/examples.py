@@ -21,8 +21,8 @@ PIECE = re.compile(r"^(?:<!-- (?P<mark>needs|varies|tested by): (?P<what>.*) -->
                    r"|^<!-- (?P<hidden>prepare|await)\n(?P<lines>(?s:.*?))^-->$", re.M)
 COMMAND = re.compile(r"^(\w+)[#$] ((?:.*\\\n)*.*)\n((?:(?!\w+[#$] ).*\n)*)", re.M)
 # These change nothing, so they are repeated until the hosts have reached the state that the page shows.
-LOOKS = re.compile(r"(violin|violin -H \w+|ssh \S+) (status|members|guests|explain|todo|plan|history|events|doctor|show|queue"
-                   r"|domains|usage|reachability|revocations|(cert|owners|env rule \w+)$"
+LOOKS = re.compile(r"(violin|violin -H \w+|ssh \S+) (status|members|guests|explain|todo|plan|history|events|doctor|show"
+                   r"|queue|domains|usage|reachability|revocations|(cert|owners|env rule \w+)$"
                    r"|\w+ (list|show|snapshots|protection|moves|file|points|replicas))\b")
 
 # Which of these lines appear depends on the machine's speed, so the manual leaves them out.

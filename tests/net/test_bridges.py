@@ -244,7 +244,8 @@ def removed_by_a_host_that_was_cut_off():
     assert migrate("late", h2, h3).startswith("vi-")
     both_ways(late := f"{lab.prefix}g-late", ip)
     wait_for("it knows", lambda: "host3" in h2.json("env", "show", "again")["hosts"], 30)
-    wait_for("it gives up on the others", lambda: h1.violin("env", "remove", "again", "--yes", check=False).returncode == 0, 120)
+    wait_for("it gives up on the others",
+             lambda: h1.violin("env", "remove", "again", "--yes", check=False).returncode == 0, 120)
     h1.link(True)
     wait_for("host2 keeps it", lambda: [w for w in h2.status()["warnings"] if "still need its LAN" in w], 120)
     both_ways(late, ip)

@@ -122,7 +122,8 @@ def only_they_fail_over():
     protects("mail pg wiki", "db junk")
     kill(h3)
     wait_for("a standby starts it", lambda: "pg" in running_on(h1) | running_on(h2), 240)
-    assert "db" not in guests_of(h1) | guests_of(h2) and not changes("env protect office --disks --without junk,db")
+    assert "db" not in guests_of(h1) | guests_of(h2)
+    assert '"changed":false' in h1.partly(*"env protect office --disks --without junk,db --json".split())
 
     h3.start()
     lab.wait_members(3)

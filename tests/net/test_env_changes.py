@@ -17,7 +17,10 @@ with open(KEY := f"{lab.dir}/key.pub", "w") as f:
 
 def change(h, *commands):
     for words in commands:
-        h.violin("env", *words.split())
+        if words.startswith("protect"):  # the setting is stored, although witnesses are missing
+            h.partly("env", *words.split())
+        else:
+            h.violin("env", *words.split())
 
 
 def settings(h, name):

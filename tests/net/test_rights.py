@@ -141,7 +141,8 @@ def a_host_without_operate_keeps_to_its_own():
         plain.order("env", *line.split())
     for option in "--bridge none", "--priority 90", "--allow venus":
         assert "`operate`" in fails(plain, "env", "create", "new", *option.split()), option
-    wait_for("nothing of that is left", lambda: environments(h1) == environments(plain) and "mine" not in environments(h1))
+    wait_for("nothing of that is left",
+             lambda: environments(h1) == environments(plain) and "mine" not in environments(h1))
     assert "new" not in environments(plain)
 
     plain.stop()

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The policy moves a large environment whole, reunites it, and brings it home. GUESTS=64 plays the largest."""
+import json
 import os
 
 from harness import main, test
@@ -92,7 +93,8 @@ def each_domain_sees_only_its_own_usage():
     assert set(rows(venus)) == {("job", "venus"), ("private", "venus")}
     assert rows(earth)["job", "venus"] == rows(venus)["job", "venus"] > 0
     venus.stop()
-    assert [m["host"] for m in earth.json("usage")["missing"]] == ["venus"]
+    incomplete = earth.violin("usage", "--json", check=False)
+    assert incomplete.returncode == 1 and [m["host"] for m in json.loads(incomplete.stdout)["missing"]] == ["venus"]
 
 
 with lab:

@@ -66,8 +66,8 @@ def order(words, needs, has_happened, *may_say, before=None):
 
 
 def is_named(subject, command):
-    return "what its guests do" in command.output or any(line.split()[:1] == [subject.guest]
-                                                   for line in command.output.splitlines())
+    is_listed = any(line.split()[:1] == [subject.guest] for line in command.output.splitlines())
+    return "what its guests do" in command.output or is_listed
 
 
 SNAPSHOT, BACKUP = "env snapshot {env} s", "guest backup {guest} {archive}"

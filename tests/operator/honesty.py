@@ -40,7 +40,8 @@ class Watch:
 
     def look(self):
         troubles, now = set(self.troubles()), clock.monotonic()
-        is_ok = troubles and not any(call(host.socket, "status", {})["warnings"] for host in self.world.home if host.proc)
+        is_ok = troubles and not any(call(host.socket, "status", {})["warnings"]
+                                     for host in self.world.home if host.proc)
         for guest, trouble in set() if is_ok else troubles & self.unwarned.keys():
             self.world.note(f"warnings while a guest {trouble}")
 

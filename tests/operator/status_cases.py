@@ -1,4 +1,6 @@
-"""A command ends with 0, and `status` is OK, only if that is true. host1 to host3 are at home, and host4 and host5 are away."""
+"""A command ends with 0, and `status` is OK, only if that is true.
+
+host1 to host3 are at home, and host4 and host5 are away."""
 import re
 from pathlib import Path
 
@@ -130,7 +132,8 @@ def an_absent_hosts_guests_are_named(world):
     had = {(f"e-{n}", second.name, "off" if n == 3 else "running") for n in range(1, 19) if n != 2}
     for host in first, third:
         assert absent_guests(host) == had
-        assert re.search(r"down with it \(e-\d+, .*, and more\): .* gone for good$", warnings_of(host)), warnings_of(host)
+        said = warnings_of(host)
+        assert re.search(r"down with it \(e-\d+, .*, and more\): .* gone for good$", said), said
         assert re.search(f"e-18 +{second.name} +e +running", must(world, host, "guests --all").output)
 
     must(world, first, f"revoke {second.name} --yes")

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""A real Prometheus asks real peers, with the shipped rules. Only the time for which an alert must be pending is shortened."""
+"""A real Prometheus asks real peers, with the shipped rules.
+
+Only the time for which an alert must be pending is shortened."""
 import contextlib
 import json
 import re
@@ -25,12 +27,14 @@ def start_prometheus(*webs):
     Path(lab.dir, "rules.yml").write_text(re.sub(r"for: \d+m", "for: 2s", rules))
     job = {"job_name": "violin", "static_configs": [{"targets": [f"localhost:{web.port}" for web in webs]}]}
     Path(lab.dir, "prometheus.yml").write_text(json.dumps({
-        "global": {"scrape_interval": "10s", "evaluation_interval": "2s"}, "rule_files": ["rules.yml"], "scrape_configs": [job]}))
+        "global": {"scrape_interval": "10s", "evaluation_interval": "2s"},
+        "rule_files": ["rules.yml"], "scrape_configs": [job]}))
 
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
         address = f"127.0.0.1:{s.getsockname()[1]}"
-    server = subprocess.Popen(["prometheus", f"--config.file={lab.dir}/prometheus.yml", f"--storage.tsdb.path={lab.dir}/series",
+    server = subprocess.Popen(["prometheus", f"--config.file={lab.dir}/prometheus.yml",
+                               f"--storage.tsdb.path={lab.dir}/series",
                                f"--web.listen-address={address}", "--log.level=error"])
     opened.callback(server.wait)
     opened.callback(server.terminate)
@@ -39,7 +43,8 @@ def start_prometheus(*webs):
 
 def query(expression):
     with contextlib.suppress(OSError):
-        with urllib.request.urlopen(f"http://{prometheus}/api/v1/query?query={urllib.parse.quote(expression)}") as answer:
+        query = urllib.parse.quote(expression)
+        with urllib.request.urlopen(f"http://{prometheus}/api/v1/query?query={query}") as answer:
             return json.load(answer)["data"]["result"]
 
 

@@ -190,14 +190,15 @@ def fingers_can_use_it():
 
 @test
 def a_host_that_is_back_is_well():
-    """after a power cut, a new page names the guest; it says that the host has returned, which guest hasn't, and when all is well again"""
+    """after a power cut, a new page names the guest, the host's return, the guest that is missing, and the end"""
     lab.guest(h10, "scratch", bridge="xenbr9")
     open_page()
     browser.shows("#guest-rows", "scratch")
     h2.order("guest", "start", "db")
     h1.order("migrate", "till", "host10")
     h1.violin("env", "protect", "store", "--wait", timeout=180)
-    wait_for("host1 remembers it", lambda: b"scratch" in b"".join(p.read_bytes() for p in Path(h1.dir).rglob("violin.db*")))
+    wait_for("host1 remembers it",
+             lambda: b"scratch" in b"".join(p.read_bytes() for p in Path(h1.dir).rglob("violin.db*")))
     power_off(h10)
     browser.shows("#issues", "other hosts took over 1 guest: till.", seconds=120)
     open_page()

@@ -176,7 +176,8 @@ def a_clone_stays_as_its_original_was_left():
     cloud_image.write(lab.dir + "/keys", run("cat", key + ".pub", lab.dir + "/leaver.pub").stdout)
     cloud_image.write(lab.dir + "/mail.yaml", MAIL_DATA)
     host.violin("env", "create", "office")
-    host.violin("guest", "create", "mail", "--cloud", "debian:2G", "--memory", "512", "--env", "office", "--type", "hvm",
+    host.violin("guest", "create", "mail", "--cloud", "debian:2G", "--memory", "512", "--env", "office",
+                "--type", "hvm",
                 "--ssh-key", lab.dir + "/keys", "--user-data", lab.dir + "/mail.yaml", timeout=900)
     host.violin("guest", "stop", "mail", timeout=120)
     host.violin("guest", "clone", "mail", "early", "--env", "office", timeout=900)
