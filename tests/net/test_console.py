@@ -211,8 +211,8 @@ def a_screen_on_loopback():
 
     read = f"import socket; print(socket.create_connection(('127.0.0.1', {port})).recv(3))"
     for user, gets in ("root", "b'RFB'"), ("games", "b''"):
-        viewer = run("ip", "netns", "exec", h3.ns, "setpriv", f"--reuid={user}", "/usr/bin/python3", "-c", read)
-        assert viewer.stdout.strip() == gets
+        seen = run("ip", "netns", "exec", h3.ns, "setpriv", f"--reuid={user}", "/usr/bin/python3", "-c", read)
+        assert seen.stdout.strip() == gets
     s.shows("a viewer is refused")
 
     assert "choose another with `--port`" in fails(h3, "guest", "screen", "pc", "--port", str(port))
