@@ -649,6 +649,11 @@ def a_host_is_away(case):
     return outage(case)
 
 
+@explains("no living member")
+def it_names_a_host_that_is_lost_for_good(case):
+    return any(f"`{host.name}`" in case.action.command.error for host in case.action.lane.world.lost)
+
+
 @explains("the guest was not moved", "stays on host", "not all guests of .* have (moved|come home)",
           "the backup of .* has (failed|broken off)", "the round's stream has broken off",
           "can't open a stream to the receiver")
