@@ -154,7 +154,7 @@ def check_silent_member():
     browser.shows(".host:last-child", "not known")
     assert "host3" in browser.text("#issues") and "All is well" not in browser.text("#issues")
     assert "2 of 3" in browser.text("#figures") and "without those of host3" in browser.text("#figures")
-    assert "guests not known" in browser.text("#environments")
+    assert "at least 1 guest, 0 MiB" in browser.text("#environments"), browser.text("#environments")
     assert "MiB" not in browser.text("#guest-rows") and "its host" in browser.text("#guest-rows")
     browser.picture(os.path.join(PICTURES, "silent-member.png"), whole=True)
     assert "host3" in browser.text("#unlisted")
@@ -164,7 +164,9 @@ def check_silent_member():
     browser.shows("#issues", "was the first to get no answer from it")
     browser.call("POST", "/refresh")
     browser.shows("#unlisted", "host3")
-    assert "guests not known" in browser.text("#environments") and "There is no guest" not in browser.text("#guests")
+    # The peer remembers a host's guests only some seconds after they have come.
+    assert re.search("at least 1 guest, 0 MiB|guests not known", browser.text("#environments"))
+    assert "There is no guest" not in browser.text("#guests")
 
     wait_for("host3 is down", lambda: re.search(r'violin_host_up{host="host3".*} 0', metrics(web)))
     assert sorted(re.findall(r'violin_host_memory_bytes{host="(\w+)"', metrics(web))) == ["host1", "host2"]
