@@ -297,7 +297,8 @@ clear --within 10s --json
 ENDLESS = "runs until it is ended"
 COUNTERS = (".counters.", ".datapath.counters.")  # only those that aren't 0 are shown
 BY_KIND = (".records[].numbers.",)  # the hosts' loads decide which kinds there are; check_domain_upgrade.py compares them
-IF_LATE = {"unfederate": (".warnings",)}  # if the last copy of the usage hasn't come in time
+# The last copy of the usage may come too late, and a short grant may fall between two counts.
+BY_TIMING = {"unfederate": (".warnings",), "usage": (".usage[].owner",)}
 calls = [line.split() for line in CALLS.split("\n") if line]
 COMMANDS = re.findall(r"^    '([a-z -]+)'\) args=", run(RELEASED, "manual", "bash-completion").stdout, re.M)
 # The release did these without a question, and the changelog names each.
@@ -396,7 +397,7 @@ def calls_end_as_before():
             wrong.append(f"{' '.join(words)}: {before[0]} {before[2].strip()!r}, now {after[0]} {after[2].strip()!r}")
         elif before[0] == after[0] == 0 and "--json" in words:
             lost = missing(*[[json.loads(line) for line in out.splitlines()] if words[0] == "top" else json.loads(out or "null")
-                             for out in (before[1], after[1])], but=COUNTERS + BY_KIND + IF_LATE.get(words[0], ()))
+                             for out in (before[1], after[1])], but=COUNTERS + BY_KIND + BY_TIMING.get(words[0], ()))
             wrong += [f"{' '.join(words)}: no {', '.join(lost)}"] if lost else []
     assert not wrong, "\n".join(["calls that differ:"] + wrong)
 
