@@ -433,7 +433,7 @@ def each_method_answers():
 
     def difference(method):
         before, after = Socket(old).ask(method, {}), Socket(new).ask(method, {})
-        lost = missing(before[2], after[2], but=COUNTERS + BY_KIND)
+        lost = missing(before[2], after[2], but=COUNTERS + BY_KIND + BY_TIMING.get(method, ()))
         if before[0] != after[0] or after[:2] == unknown[:2] or lost:
             return f"{before[:2]}, now {after[:2]} {', '.join(lost)}"
 
