@@ -65,7 +65,8 @@ federate --card
 FLEETING = ("members --why", "events", "trace")  # in memory only, as before: their fields count, not what they tell of
 COUNTERS = (".counters.", ".datapath.counters.")  # only those that aren't 0 are shown
 RELAYED = ["[].members[].doubts[].end_via", "[][].words.via"]  # only there if a third host happened to bring the news
-MEASURED = ["[][].numbers.before_pct"]  # only there if a guest was watched for long enough before it migrated
+# Only there if a guest was watched for long enough before it migrated, or afterwards.
+MEASURED = [f"[].numbers.{name}" for name in ("before_pct", "expected_pct", "measured_pct", "span_s")]
 BY_KIND = ["[].latest[].numbers.", "[].latest[].words"]  # of a host's last five records, whose kinds change with each event
 questions = [line.split() for line in QUESTIONS.split("\n") if line]
 before, ran = {}, {}
@@ -269,7 +270,7 @@ def lost_in_records(now):
     later = [r for h in domain for r in now[h]["history"]["records"]
              if r["seq"] > before[h]["history"]["records"][-1]["seq"]]
     kinds = {r["kind"] for r in later} | {"weight"}
-    return missing([r for r in before[h2]["explain host2"]["latest"] if r["kind"] in kinds], later)
+    return missing([r for r in before[h2]["explain host2"]["latest"] if r["kind"] in kinds], later, but=MEASURED)
 
 
 @test
@@ -285,7 +286,7 @@ def all_is_as_it_was():
                 if before[h][q] == 1 and q.startswith(("explain", "disk show")):
                     now[h][q] = 1
             wrong[q] = missing([before[h][q] for h in domain], [now[h][q] for h in domain],
-                               but=["[]" + c for c in COUNTERS] + RELAYED + MEASURED + BY_KIND)
+                               but=["[]" + path for path in (*COUNTERS, *MEASURED)] + RELAYED + BY_KIND)
             for h in domain:
                 if q not in FLEETING:
                     wrong[q] += [f"{h.name}: {w}" for w in kept(before[h][q], now[h][q])]

@@ -297,8 +297,9 @@ clear --within 10s --json
 ENDLESS = "runs until it is ended"
 COUNTERS = (".counters.", ".datapath.counters.")  # only those that aren't 0 are shown
 BY_KIND = (".records[].numbers.",)  # the hosts' loads decide which kinds there are; check_domain_upgrade.py compares them
-# The last copy of the usage may come too late, and a short grant may fall between two counts.
-BY_TIMING = {"unfederate": (".warnings",), "usage": (".usage[].owner",)}
+# Both hosts end the federation at once, so either may miss the last copy of the other's usage, and then says so.
+# A short grant may fall between two counts.
+BY_TIMING = {"unfederate": (".warnings",), "usage": (".missing[]", ".usage[].owner")}
 calls = [line.split() for line in CALLS.split("\n") if line]
 COMMANDS = re.findall(r"^    '([a-z -]+)'\) args=", run(RELEASED, "manual", "bash-completion").stdout, re.M)
 # The release did these without a question, and the changelog names each.
