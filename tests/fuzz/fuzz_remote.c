@@ -9,25 +9,28 @@
 #include "peer/daemon/remote/roster_wire.h"
 #include "peer/daemon/remote/wire.h"
 
+/* A message points into its bytes, so those are compared. */
+static void comes_back(const struct codec *c, void *message, const uint8_t *data, size_t size)
+{
+    static uint8_t out[CALL_LONG_MAX], again[CALL_LONG_MAX];
+    if (codec_decode(c, message, data, size))
+        return;
+
+    int n = codec_encode(c, message, out, sizeof out);
+    if (n < 0 || codec_decode(c, message, out, (size_t)n) ||
+        codec_encode(c, message, again, sizeof again) != n || memcmp(out, again, (size_t)n))
+        abort();
+}
+
 static void calls(const uint8_t *data, size_t size)
 {
-    struct remote_question q, q_again;
-    struct remote_answer a, a_again;
-    uint8_t out[CALL_BODY_MAX];
-    int n;
+    struct remote_question q;
+    struct remote_answer a;
 
-    if (!decode_as(remote_question, &q, data, size)) {
-        n = encode_as(remote_question, &q, out, sizeof out);
-        if (n < 0 || decode_as(remote_question, &q_again, out, (size_t)n) ||
-            memcmp(&q, &q_again, sizeof q))
-            abort();
-    }
-    if (!remote_answer_decode(&a, data, size)) {
-        n = encode_as(remote_answer, &a, out, sizeof out);
-        if (n < 0 || remote_answer_decode(&a_again, out, (size_t)n) ||
-            memcmp(&a, &a_again, sizeof a))
-            abort();
-    }
+    comes_back(&remote_question_codec, &q, data, size);
+    comes_back(&remote_answer_codec, &a, data, size);
+    if (!remote_answer_decode(&a, data, size) && a.n > a.total)
+        abort();
 }
 
 static void rosters(const uint8_t *data, size_t size)

@@ -1,6 +1,9 @@
-/* Small questions between peers, on mesh channel 4. A question is one datagram and so is its
- * answer. A question without an answer is repeated every CALL_RETRY, CALL_TRIES times in all, so a
- * peer must be able to answer the same question twice without harm. Pure. */
+/* Questions between peers, on mesh channel 4. A question without an answer is repeated every
+ * CALL_RETRY, CALL_TRIES times in all, so a peer must be able to answer the same question twice
+ * without harm.
+ *
+ * A question or an answer is one datagram, unless call_size_max() lets its method be long. Askers
+ * and answerers see only whole bodies. Pure. */
 #ifndef PEER_CALL_H
 #define PEER_CALL_H
 
@@ -11,11 +14,20 @@
 #include "peer/base/id.h"
 #include "peer/base/rng.h"
 
-#define CALLS_MAX     64   /* open questions; a further one fails with VI_EFULL */
-#define CALL_BODY_MAX 1000 /* bytes of a question or an answer */
+#define CALLS_MAX     64            /* open questions; a further one fails with VI_EFULL */
+#define CALL_BODY_MAX 1000          /* bytes of a question or an answer that fit one datagram */
+#define CALL_LONG_MAX (1 << 20)     /* bytes of a long one */
+#define CALL_LONGEST  (15 * VI_SEC) /* for all parts of one body */
 #define CALL_RETRY    (700 * VI_MSEC)
 #define CALL_TRIES    4
-#define CALL_LATER    (CALL_BODY_MAX + 1)
+#define CALL_LATER    (CALL_LONG_MAX + 1)
+
+/* Bytes of long questions and answers that this host holds for others: for one host, and for all
+ * hosts of that sort. A call beyond these waits, as with CALL_LATER. */
+#define CALL_HELD_FOR_MEMBER     (8 << 20)
+#define CALL_HELD_FOR_MEMBERS    (64 << 20)
+#define CALL_HELD_FOR_FOREIGNER  (2 << 20)
+#define CALL_HELD_FOR_FOREIGNERS (8 << 20)
 
 /* The numbers are the protocol's. senders.c says who may ask, and peer/daemon/wiring.c who answers.
  */
@@ -67,6 +79,9 @@ enum call_method {
     CALL_ROSTER = 57       /* which guests or disks have you? (remote/roster_wire.h) */
 };
 
+/* CALL_LONG_MAX or CALL_BODY_MAX. No handler or callback of that method gets more bytes. */
+size_t call_size_max(unsigned method);
+
 /* err is 0 with the answer in body, or the error that the other peer returned, or VI_ETIMEDOUT. */
 typedef void call_done(void *arg, int err, const uint8_t *body, size_t len);
 
@@ -80,7 +95,8 @@ const char *call_failure_text(int err);
 struct call_hooks {
     void *arg;
     void (*send)(void *arg, const struct vi_id *peer, const uint8_t *data, size_t len);
-    /* Writes the answer to out, which has CALL_BODY_MAX bytes, and returns its length or a
+    bool (*is_member)(void *arg, const struct vi_id *peer); /* NULL: no host is */
+    /* Writes the answer to out, which has call_size_max() bytes, and returns its length or a
      * vi_err. An answer that takes a moment is CALL_LATER: nothing is sent, and the question
      * comes again. */
     int (*answer)(void *arg, const struct vi_id *from, unsigned method, const uint8_t *body,
@@ -91,12 +107,12 @@ struct calls;
 struct calls *calls_new(const struct call_hooks *hooks, struct vi_rng *rng);
 /* Drops open questions without calling their callbacks. */
 void calls_free(struct calls *c);
-/* Asks a peer. Returns 0, VI_EFULL or VI_EINVAL (body is too long). After 0, done is called exactly
- * once, and never before this function returns. */
+/* Asks a peer. Returns 0, VI_EFULL, VI_ENOMEM or VI_EINVAL (body is too long). After 0, done is
+ * called exactly once, and never before this function returns. */
 int calls_ask(struct calls *c, vi_time now, const struct vi_id *peer, unsigned method,
               const uint8_t *body, size_t len, call_done *done, void *done_arg);
 bool calls_full(const struct calls *c);
-/* Sends a message that needs no answer, once. */
+/* Sends a message of one datagram that needs no answer, once. */
 void calls_tell(struct calls *c, const struct vi_id *peer, unsigned method, const uint8_t *body,
                 size_t len);
 /* A datagram of channel 4 has arrived: a question or an answer. */

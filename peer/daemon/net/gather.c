@@ -30,6 +30,7 @@ struct gathers {
     struct calls *calls;
     bool has_work;
     TAILQ_HEAD(, gather) open;
+    uint8_t question[CALL_LONG_MAX]; /* only what is written takes up memory */
 };
 
 static struct gather *gather_of(void *state)
@@ -47,9 +48,10 @@ static void gather_free(struct gather *g)
 
 struct gathers *gathers_new(struct calls *calls)
 {
-    struct gathers *all = calloc(1, sizeof *all);
+    struct gathers *all = malloc(sizeof *all);
     if (all) {
         all->calls = calls;
+        all->has_work = false;
         TAILQ_INIT(&all->open);
     }
     return all;
@@ -108,7 +110,7 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
 /* False: the table of calls is full. */
 static bool ask_slot(struct gather *g, struct slot *s, vi_time now)
 {
-    uint8_t question[CALL_BODY_MAX];
+    uint8_t *question = g->all->question;
     struct vi_id to;
     int len, err;
 

@@ -19,8 +19,9 @@ struct gather_kind {
     unsigned at_once;  /* hosts of one gathering, so that there is room for other calls */
     unsigned open_max; /* gatherings of this kind at the same time; 0: no limit */
     size_t size;       /* of the asker's state */
-    /* Writes the next question for that host, and says who it is. */
-    int (*question)(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX]);
+    /* Writes the next question for that host, of call_size_max() bytes at most, and says who it
+     * is. */
+    int (*question)(void *state, unsigned host, struct vi_id *to, uint8_t *out);
     /* Takes an answer or an error, as call_done. True: the host is asked again, for its next
      * page. */
     bool (*answer)(void *state, unsigned host, int err, const uint8_t *body, size_t len);

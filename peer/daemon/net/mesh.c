@@ -98,6 +98,11 @@ static void calls_send(void *arg, const struct vi_id *peer, const uint8_t *data,
         (void)mesh_io_send(d->mesh, peer, MESH_CHANNEL_CALL, data, len);
 }
 
+static bool calls_is_member(void *arg, const struct vi_id *peer)
+{
+    return net_is_member(arg, peer);
+}
+
 /* What the audit trail calls a question that carries an operator's command; else NULL. */
 static const char *order_name(unsigned method)
 {
@@ -143,9 +148,10 @@ static int on_question(void *arg, const struct vi_id *from, unsigned method, con
 {
     int n = answer(arg, from, method, body, len, out);
 #ifdef VIOLIN_FAULTS
-    uint8_t unheard[CALL_BODY_MAX];
-    if (n != CALL_LATER && getenv("VIOLIN_REPEATS"))
+    uint8_t *unheard = getenv("VIOLIN_REPEATS") ? malloc(call_size_max(method)) : NULL;
+    if (unheard && n != CALL_LATER)
         (void)answer(arg, from, method, body, len, unheard);
+    free(unheard);
 #endif
     return n;
 }
@@ -171,7 +177,8 @@ int net_mesh_open(struct daemon *d, char *why, size_t cap)
                                   .echo = net_check_heard,
                                   .twin = net_twin_heard,
                                   .data = d->net->hooks->relayed};
-    struct call_hooks call_hooks = {.arg = d, .send = calls_send, .answer = on_question};
+    struct call_hooks call_hooks = {
+        .arg = d, .send = calls_send, .is_member = calls_is_member, .answer = on_question};
     if (!strcmp(d->cfg.overlay_cipher, "chacha"))
         cfg.ciphers = 1u << NOISE_CHACHAPOLY;
     memcpy(cfg.secret, d->me.x_sk, sizeof cfg.secret);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
 #include "peer/daemon/core/rpc_fields.h"
@@ -16,7 +17,8 @@
 #define RESTARTS_MOST 3              /* of the other host, during a call that changes nothing */
 #define WAIT_FIRST    (10 * VI_MSEC) /* until a host that works is asked again */
 #define WAIT_MOST     (500 * VI_MSEC)
-#define SILENCE_MOST  (10 * VI_SEC) /* well below OUTCOME_KEPT */
+#define SILENCE_MOST  (10 * VI_SEC) /* with CALL_LONGEST, below OUTCOME_KEPT */
+#define QUESTION_MAX  (REMOTE_PARAMS_MAX + CALL_BODY_MAX)
 
 struct remote_call {
     LIST_ENTRY(remote_call) link;
@@ -31,6 +33,7 @@ struct remote_call {
     vi_time wait, heard;
     uint8_t *result; /* q.offset bytes of it have come */
     uint32_t total;
+    uint8_t params[];
 };
 
 static void end(struct remote_call *r)
@@ -80,22 +83,40 @@ static void take_piece(struct remote_call *r, const struct remote_answer *a)
     }
 
     memcpy(r->result + r->q.offset, a->piece, a->n);
-    r->q.offset += a->n;
+    r->q.offset += (uint32_t)a->n;
     if (r->q.offset == r->total)
         pass_on(r, a);
 }
 
-/* If the question has no space for it, only this host's record names the user. */
-static void name_caller(struct remote_call *r)
+/* Returns the question's length, or VI_EFULL. */
+static int encode_question(const struct remote_call *r, uint8_t *out)
 {
-    const struct rpc_caller *by = rpc_caller(r->call);
-    uint8_t b[CALL_BODY_MAX];
-    if (!by)
-        return;
+    struct remote_question q = r->q;
 
-    snprintf(r->q.user, sizeof r->q.user, "%s", by->user);
-    snprintf(r->q.address, sizeof r->q.address, "%s", by->address);
-    if (encode_as(remote_question, &r->q, b, sizeof b) < 0)
+    if (r->has_begun || vi_id_is_zero(&q.run)) {
+        q.method[0] = '\0';
+        q.n_params = 0;
+    }
+    return encode_as(remote_question, &q, out, q.takes_long ? QUESTION_MAX : CALL_BODY_MAX);
+}
+
+/* Notes what the first answer says of the other host's process. */
+static void learn_run(struct remote_call *r, const struct remote_answer *a)
+{
+    const struct rpc_caller *by = a->audits ? rpc_caller(r->call) : NULL;
+    uint8_t question[QUESTION_MAX];
+
+    if (!a->takes_long && r->q.n_params > REMOTE_SHORT_PARAMS) {
+        give_up(r, VI_EVERSION, CALL_UNKNOWN);
+        return;
+    }
+    r->q.run = a->run;
+    r->q.takes_long = a->takes_long;
+    snprintf(r->q.user, sizeof r->q.user, "%s", by ? by->user : "");
+    snprintf(r->q.address, sizeof r->q.address, "%s", by ? by->address : "");
+
+    /* If the question has no space for the user, only this host's record names them. */
+    if (encode_question(r, question) < 0)
         r->q.user[0] = r->q.address[0] = '\0';
 }
 
@@ -107,14 +128,13 @@ static void begin_anew(struct remote_call *r)
     r->q.offset = 0;
     r->q.run = (struct vi_id){0};
     r->q.user[0] = r->q.address[0] = '\0';
+    r->q.takes_long = false;
 }
 
 static void take_answer(struct remote_call *r, const struct remote_answer *a)
 {
     if (a->state == REMOTE_OTHER_RUN && vi_id_is_zero(&r->q.run) && !vi_id_is_zero(&a->run)) {
-        r->q.run = a->run;
-        if (a->audits)
-            name_caller(r);
+        learn_run(r, a);
         return;
     }
 
@@ -164,15 +184,8 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
 
 static void ask(struct remote_call *r, vi_time now)
 {
-    uint8_t b[CALL_BODY_MAX];
-    struct remote_question q = r->q;
-
-    if (r->has_begun) {
-        q.method[0] = '\0';
-        q.n_params = 0;
-    }
-
-    size_t len = (size_t)encode_as(remote_question, &q, b, sizeof b);
+    uint8_t b[QUESTION_MAX];
+    size_t len = (size_t)encode_question(r, b);
     bool asked = !calls_ask(r->d->calls, now, &r->host, CALL_REMOTE, b, len, on_answer, r);
     r->due = asked ? VI_NEVER : now + WAIT_FIRST;
 }
@@ -235,12 +248,9 @@ void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
                     const struct rpc_entry *e, const uint8_t *params, size_t len)
 {
     struct remote_call *r;
-    if (len > REMOTE_PARAMS_MAX) {
-        rpc_error(call, VI_EINVAL, "a command for another host has at most %d bytes: use it on %s",
-                  REMOTE_PARAMS_MAX, net_member_name(d, host));
-        return;
-    }
-    if (d->remote->n_calls == CALLS_MOST || !(r = calloc(1, sizeof *r))) {
+
+    VI_ASSERT(len <= REMOTE_PARAMS_MAX);
+    if (d->remote->n_calls == CALLS_MOST || !(r = malloc(sizeof *r + len))) {
         rpc_error(call, VI_EFULL, "%d commands for other hosts are under way: try again later",
                   CALLS_MOST);
         return;
@@ -253,8 +263,8 @@ void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
                               .heard = daemon_now()};
     vi_rng_id(&d->rng, &r->q.id);
     snprintf(r->q.method, sizeof r->q.method, "%s", e->name);
-    memcpy(r->q.params, params, len);
-    r->q.n_params = (unsigned)len;
+    r->q.params = memcpy(r->params, params, len);
+    r->q.n_params = len;
     LIST_INSERT_HEAD(&d->remote->calls, r, link);
     d->remote->n_calls++;
     if (e->method == images_do_image_fetch)

@@ -10,22 +10,12 @@
 #include "peer/daemon/remote/wire.h"
 
 _Static_assert(REMOTE_RESULT_MAX >= RPC_RESULT_MAX, "every result can be fetched");
-_Static_assert(REMOTE_PIECE >= VI_FAILURE_PACKED, "a refusal is one piece");
+_Static_assert(REMOTE_PARAMS_MAX >= 2 * RPC_REQUEST_MAX, "every call can be passed on");
+_Static_assert(REMOTE_SHORT_PIECE >= VI_FAILURE_PACKED, "a refusal is one piece");
 
 static void on_result(void *arg, int err, const void *bytes, size_t len)
 {
     outcome_end(arg, daemon_now(), err, bytes, len);
-}
-
-static void refuse(struct remote_answer *a, int err)
-{
-    /* Only remote_narrow() looks for something, and that is a visitor. */
-    struct vi_failure f = {err, err == VI_ENOTFOUND ? VI_GUEST_NOT_HERE : VI_BY_CODE, ""};
-
-    snprintf(f.sentence, sizeof f.sentence, "%.799s", (char *)a->piece);
-    a->state = REMOTE_FAILED;
-    a->code = (unsigned)-err;
-    a->total = a->n = (unsigned)vi_failure_pack(&f, (char *)a->piece);
 }
 
 bool remote_member_operates(const struct daemon *d, const struct vi_id *member)
@@ -63,74 +53,93 @@ static struct rpc_caller caller_of(struct daemon *d, const struct vi_id *from,
     return by;
 }
 
-/* err: of an earlier judgement, whose sentence is in *a. NULL: *a has the refusal. */
-static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, const struct vi_id *from,
-                             const struct remote_question *q, int err, struct remote_answer *a)
+static int encode_piece(const struct outcome *o, const struct remote_question *q,
+                        struct remote_answer *a, uint8_t *out)
 {
-    char *why = (char *)a->piece;
-    struct outcome *o = NULL;
+    size_t left = q->offset < o->len ? o->len - q->offset : 0;
+    size_t most = q->takes_long ? REMOTE_PIECE : REMOTE_SHORT_PIECE;
+
+    a->state = !o->over ? REMOTE_WORKS : o->err ? REMOTE_FAILED : REMOTE_DONE;
+    a->code = (unsigned)-o->err;
+    a->total = (uint32_t)o->len;
+    a->n = left < most ? left : most;
+    if (a->n)
+        a->piece = o->bytes + q->offset;
+    return encode_as(remote_answer, a, out, CALL_LONG_MAX);
+}
+
+static int refuse(struct daemon *d, const struct vi_id *from, const struct remote_question *q,
+                  struct vi_failure *f, struct remote_answer *a, uint8_t *out)
+{
+    uint8_t packed[VI_FAILURE_PACKED];
+
+    /* Only remote_narrow() looks for something, and that is a visitor. */
+    f->reason = f->code == VI_ENOTFOUND ? VI_GUEST_NOT_HERE : VI_BY_CODE;
+
+    const struct outcome refusal = {
+        .over = true, .err = f->code, .bytes = packed, .len = vi_failure_pack(f, (char *)packed)};
+
+    /* A question that comes again must get the same refusal, and leave no second record. */
+    struct outcome *o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id, false);
+    if (o)
+        outcome_end(o, daemon_now(), refusal.err, refusal.bytes, refusal.len);
+    return encode_piece(&refusal, q, a, out);
+}
+
+/* Judges a call that comes for the first time, begins it, and answers how far it is. */
+static int begin_call(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
+                      struct remote_question *q, struct remote_answer *a, uint8_t *out)
+{
+    const struct rpc_entry *e = rpc_find(table, q->method, strlen(q->method));
     const struct rpc_caller by = caller_of(d, from, q);
-    const struct vi_reader params = {q->params, q->params + q->n_params, 0};
-    if (!err)
-        err = judge(d, from, e, q, why, sizeof a->piece);
-    if (!err && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id,
-                                    e->access & RPC_CHANGES)))
-        err = vi_fail(VI_EFULL, why, sizeof a->piece,
-                      "%s has too many commands of other hosts: try again later", d->me.name);
-    if (err) {
+    uint8_t narrowed[REMOTE_NARROWED];
+    struct vi_failure f = {0};
+    struct outcome *o = NULL;
+
+    if (!net_is_member(d, from)) {
+        f.code = remote_narrow(d, from, q, narrowed, f.sentence, sizeof f.sentence);
+        if (f.code == CALL_LATER)
+            return CALL_LATER;
+        e = e ? e : rpc_find(remote_recall_methods, q->method, strlen(q->method));
+    }
+    if (!f.code)
+        f.code = judge(d, from, e, q, f.sentence, sizeof f.sentence);
+    if (!f.code && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id,
+                                       e->access & RPC_CHANGES)))
+        f.code = vi_fail(VI_EFULL, f.sentence, sizeof f.sentence,
+                         "%s has too many commands of other hosts: try again later", d->me.name);
+    if (f.code) {
+        const struct vi_reader params = {q->params, q->params + q->n_params, 0};
+
         daemon_fault(d, "remote.refused");
-        audit_end(e ? audit_begin(d, &by, e, params, NULL) : NULL, err, why);
-        refuse(a, err);
-        /* A question that comes again must get the same refusal, and leave no second record. */
-        if ((o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id, false)))
-            outcome_end(o, daemon_now(), err, why, a->n);
-        return NULL;
+        audit_end(e ? audit_begin(d, &by, e, params, NULL) : NULL, f.code, f.sentence);
+        return refuse(d, from, q, &f, a, out);
     }
 
     if (e->access & RPC_CHANGES) /* hooks may wait for this event */
         daemon_tell(d, EVENT_OF_MEMBER, by.host, "%s orders `%s` here", by.host, e->name);
     rpc_run_for(&by, e, d, q->params, q->n_params, on_result, o);
-    return o;
-}
-
-static void tell(const struct outcome *o, uint32_t offset, struct remote_answer *a)
-{
-    size_t left = offset < o->len ? o->len - offset : 0;
-    a->state = !o->over ? REMOTE_WORKS : o->err ? REMOTE_FAILED : REMOTE_DONE;
-    a->code = (unsigned)-o->err;
-    a->total = (uint32_t)o->len;
-    a->n = left < REMOTE_PIECE ? (unsigned)left : REMOTE_PIECE;
-    if (a->n)
-        memcpy(a->piece, o->bytes + offset, a->n);
+    return encode_piece(o, q, a, out);
 }
 
 int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
                        const uint8_t *body, size_t len, uint8_t *out)
 {
-    struct remote_answer a = {.state = REMOTE_OTHER_RUN, .run = d->remote->run, .audits = true};
+    struct remote_answer a = {.run = d->remote->run, .audits = true, .takes_long = true};
     struct remote_question q;
-    struct outcome *o;
     if (decode_as(remote_question, &q, body, len))
         return VI_EPROTO;
     if (d->stopping)
         return CALL_LATER;
-    if (!vi_id_equal(&q.run, &a.run))
-        return encode_as(remote_answer, &a, out, CALL_BODY_MAX);
 
-    a.state = REMOTE_FORGOTTEN;
-    o = outcome_find(&d->remote->outcomes, daemon_now(), from, &q.id);
-    if (!o && q.method[0]) {
-        const struct rpc_entry *e = rpc_find(table, q.method, strlen(q.method));
-        bool foreign = !net_is_member(d, from);
-        int err = foreign ? remote_narrow(d, from, &q, (char *)a.piece, sizeof a.piece) : 0;
-        if (err == CALL_LATER)
-            return err;
-
-        if (foreign && !e)
-            e = rpc_find(remote_recall_methods, q.method, strlen(q.method));
-        o = begin(d, e, from, &q, err, &a);
-    }
+    bool is_this_run = vi_id_equal(&q.run, &a.run);
+    const struct outcome *o =
+        is_this_run ? outcome_find(&d->remote->outcomes, daemon_now(), from, &q.id) : NULL;
     if (o)
-        tell(o, q.offset, &a);
+        return encode_piece(o, &q, &a, out);
+    if (is_this_run && q.method[0])
+        return begin_call(d, table, from, &q, &a, out);
+
+    a.state = is_this_run ? REMOTE_FORGOTTEN : REMOTE_OTHER_RUN;
     return encode_as(remote_answer, &a, out, CALL_BODY_MAX);
 }

@@ -100,12 +100,11 @@ static bool is_dropped(const char *key)
 }
 
 static bool rewrite(struct remote_question *q, struct vi_reader map, const struct visit_rule *rule,
-                    const struct vi_id *subject, const struct vi_id *from)
+                    const struct vi_id *subject, const struct vi_id *from, uint8_t *params)
 {
-    uint8_t params[sizeof q->params];
     struct vi_writer w;
 
-    vi_writer_init(&w, params, sizeof params);
+    vi_writer_init(&w, params, REMOTE_NARROWED);
     vi_open_map(&w);
     put_id(&w, rule->subject, subject);
     if (rule->scope == VISIT_DISK)
@@ -128,13 +127,13 @@ static bool rewrite(struct remote_question *q, struct vi_reader map, const struc
     if (map.err || w.err)
         return false;
 
-    memcpy(q->params, params, w.len);
-    q->n_params = (unsigned)w.len;
+    q->params = params;
+    q->n_params = w.len;
     return true;
 }
 
-int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_question *q, char *why,
-                  size_t cap)
+int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_question *q,
+                  uint8_t params[REMOTE_NARROWED], char *why, size_t cap)
 {
     const struct visit_rule *rule = visit_rule_of(q->method);
     char text[DAEMON_NAME], fault[RPC_PARAMS_WHY] = "the parameters can't be read";
@@ -150,7 +149,7 @@ int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_ques
                        d->me.cert.domain);
 
     vi_reader_init(&map, q->params, q->n_params);
-    if (vi_wire_walk(q->params, q->n_params, VI_WIRE_DEPTH, REMOTE_PARAMS_MAX, &used) ||
+    if (vi_wire_walk(q->params, q->n_params, VI_WIRE_DEPTH, REMOTE_NARROWED, &used) ||
         rpc_params_find(&map, rule->method, rule->takes, fault) != RPC_PARAMS_GOOD)
         return vi_fail(VI_EINVAL, why, cap, "%s", fault);
 
@@ -160,7 +159,7 @@ int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_ques
                        "%s.%s has no `%s` of your domain"
                        ", or several: see `violin guests --all`",
                        d->me.name, d->me.cert.domain, text);
-    if (!rewrite(q, map, rule, &subject, from))
+    if (!rewrite(q, map, rule, &subject, from, params))
         return vi_fail(VI_EINVAL, why, cap, "%s", fault);
     if (rule->access && (err = remote_judge_withheld(d, from, q, why, cap)))
         return err;

@@ -13,8 +13,9 @@ const struct codec remote_question_codec = CODEC(remote_question, CODEC_UNBOUNDE
     F_BYTES(remote_question, run),
     F_UINT(remote_question, offset, REMOTE_RESULT_MAX),
     F_TEXT(remote_question, method),
-    F_BIN(remote_question, params, n_params),
-    F_OPTIONAL(F_TEXT(remote_question, user), F_TEXT(remote_question, address))));
+    F_VIEW(remote_question, params, n_params, REMOTE_PARAMS_MAX),
+    F_OPTIONAL(F_TEXT(remote_question, user), F_TEXT(remote_question, address),
+        F_OPTIONAL(F_BOOL(remote_question, takes_long)))));
 
 const struct codec remote_answer_codec = CODEC(remote_answer, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(VERSION),
@@ -22,8 +23,8 @@ const struct codec remote_answer_codec = CODEC(remote_answer, CODEC_UNBOUNDED, F
     F_BYTES(remote_answer, run),
     F_UINT(remote_answer, code, CODE_MOST),
     F_UINT(remote_answer, total, REMOTE_RESULT_MAX),
-    F_BIN(remote_answer, piece, n),
-    F_OPTIONAL(F_BOOL(remote_answer, audits)),
+    F_VIEW(remote_answer, piece, n, REMOTE_PIECE),
+    F_OPTIONAL(F_BOOL(remote_answer, audits), F_OPTIONAL(F_BOOL(remote_answer, takes_long))),
     F_LATER));
 /* clang-format on */
 

@@ -2,24 +2,29 @@
  *
  * Questions are repeated, and an order must be carried out once. So the asker names each call by an
  * id, and the other host by the `run` of its process, which remembers the ids. The first question
- * only learns that run. Later ones fetch the result, piece by piece. */
+ * only learns that run. The next one carries the call, and its answer has the result, or the first
+ * piece of a result that is still larger. */
 #ifndef PEER_REMOTE_WIRE_H
 #define PEER_REMOTE_WIRE_H
 
 #include "peer/base/codec.h"
 
 #define REMOTE_METHOD     32
-#define REMOTE_PARAMS_MAX 860
-#define REMOTE_PIECE      920
+#define REMOTE_PARAMS_MAX (128U << 10)
+#define REMOTE_PIECE      (256U << 10) /* so that it comes within CALL_LONGEST over a slow link */
 #define REMOTE_RESULT_MAX (7U << 20)
+/* For a host that doesn't say `takes_long`. */
+#define REMOTE_SHORT_PARAMS 860
+#define REMOTE_SHORT_PIECE  920
 
 struct remote_question {
     struct vi_id id, run;
     uint32_t offset;
     char method[REMOTE_METHOD]; /* "": the call has begun already */
-    unsigned n_params;
-    uint8_t params[REMOTE_PARAMS_MAX];
+    const uint8_t *params;
+    size_t n_params;
     char user[96], address[48]; /* as in struct rpc_caller; only for a host that `audits` */
+    bool takes_long;            /* only for a host that has said the same */
 };
 
 enum remote_state {
@@ -35,9 +40,9 @@ struct remote_answer {
     struct vi_id run;
     unsigned code; /* FAILED: minus its vi_err */
     uint32_t total;
-    unsigned n;
-    uint8_t piece[REMOTE_PIECE];
-    bool audits;
+    const uint8_t *piece;
+    size_t n;
+    bool audits, takes_long;
 };
 
 extern const struct codec remote_question_codec, remote_answer_codec;

@@ -18,10 +18,10 @@
 static struct vi_rng rng;
 static struct outcomes outcomes;
 
-/* The largest ones fit a datagram, too, and no part of one is taken for a message. */
+/* The largest short ones fit a datagram, too, and no part of one is taken for a message. */
 static void test_calls_come_back(void **unused)
 {
-    uint8_t b[CALL_BODY_MAX];
+    uint8_t b[CALL_BODY_MAX], bytes[CALL_BODY_MAX];
     (void)unused;
     for (unsigned i = 0; i < ROUNDS; i++) {
         struct remote_question q, q_back;
@@ -32,11 +32,14 @@ static void test_calls_come_back(void **unused)
         vi_rng_id(&rng, &q.id);
         q.offset = REMOTE_RESULT_MAX - i;
         memset(q.method, 'm', REMOTE_METHOD - 1);
-        q.n_params = i ? vi_rng_below(&rng, REMOTE_PARAMS_MAX) : REMOTE_PARAMS_MAX;
-        vi_rng_bytes(&rng, q.params, q.n_params);
+        q.n_params = i ? vi_rng_below(&rng, REMOTE_SHORT_PARAMS) : REMOTE_SHORT_PARAMS;
+        vi_rng_bytes(&rng, bytes, sizeof bytes);
+        q.params = bytes;
         int n = encode_as(remote_question, &q, b, sizeof b);
         assert_true(n > 0);
         assert_int_equal(decode_as(remote_question, &q_back, b, (size_t)n), 0);
+        assert_memory_equal(q_back.params, bytes, q.n_params);
+        q_back.params = bytes;
         assert_memory_equal(&q, &q_back, sizeof q);
         assert_int_not_equal(
             decode_as(remote_question, &q_back, b, vi_rng_below(&rng, (uint32_t)n)), 0);
@@ -44,11 +47,14 @@ static void test_calls_come_back(void **unused)
         a.state = REMOTE_FAILED;
         a.code = 1 + i;
         a.total = REMOTE_RESULT_MAX;
-        a.n = i ? vi_rng_below(&rng, REMOTE_PIECE) : REMOTE_PIECE;
-        vi_rng_bytes(&rng, a.piece, a.n);
+        a.n = i ? vi_rng_below(&rng, REMOTE_SHORT_PIECE) : REMOTE_SHORT_PIECE;
+        a.piece = bytes;
+        a.audits = a.takes_long = true;
         n = encode_as(remote_answer, &a, b, sizeof b);
         assert_true(n > 0);
         assert_int_equal(remote_answer_decode(&a_back, b, (size_t)n), 0);
+        assert_memory_equal(a_back.piece, bytes, a.n);
+        a_back.piece = bytes;
         assert_memory_equal(&a, &a_back, sizeof a);
         assert_int_not_equal(remote_answer_decode(&a_back, b, vi_rng_below(&rng, (uint32_t)n)), 0);
     }
