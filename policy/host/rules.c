@@ -141,6 +141,16 @@ unsigned policy_rule_companions(const struct policy_rules *r, const struct vi_id
     return n;
 }
 
+unsigned policy_rule_widest_spread(const struct policy_rules *r, const struct vi_id *env,
+                                   const uint8_t tag[POLICY_RULE_TAG])
+{
+    unsigned n = 0;
+    for (const struct policy_rule *rule = r->rule; rule < r->rule + r->n; rule++)
+        if (rule->kind == POLICY_RULE_SPREAD && concerns(rule, env, tag) && rule->n > n)
+            n = rule->n;
+    return n;
+}
+
 const struct policy_rule *policy_rule_apart(const struct policy_rules *r, const struct vi_id *env,
                                             const uint8_t a[POLICY_RULE_TAG],
                                             const uint8_t b[POLICY_RULE_TAG])

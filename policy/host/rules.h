@@ -72,6 +72,9 @@ const struct policy_rule *policy_rule_broken(const struct policy_rules *r, const
 /* Returns how many guests that it should be together with are on that host. */
 unsigned policy_rule_companions(const struct policy_rules *r, const struct vi_id *env,
                                 const uint8_t tag[POLICY_RULE_TAG], const struct vi_id *host);
+/* Returns how many guests the largest `spread` rule with this guest has, or 0. */
+unsigned policy_rule_widest_spread(const struct policy_rules *r, const struct vi_id *env,
+                                   const uint8_t tag[POLICY_RULE_TAG]);
 /* Writes, for example, "rule 3 (spread: another of its guests is there)", to explain why a guest
  * isn't on a host. Returns out. */
 const char *policy_rule_text(const struct policy_rule *r, char out[POLICY_RULE_TEXT]);

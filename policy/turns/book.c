@@ -56,7 +56,9 @@ static void set_room(struct turn_host *h, vi_time now, struct turn_room room)
 /* A host without jobs doesn't report, so all its load is that of other guests. */
 static void take_summary(struct turns *s, vi_time now, const struct policy_peer *p)
 {
-    struct turn_host *h = host_of(s->book, &p->id, TURN_HOSTS / 2);
+    struct turn_host *h = host_of(s->book, &p->id, TURN_IDLE_HOSTS);
+
+    s->book->hosts_left_out += !h;
     if (!h || turn_line_is_up(s, now, &h->line))
         return;
 
@@ -78,6 +80,7 @@ static void refresh_hosts(struct turns *s, vi_time now)
             h->is = (struct turn_room){.speed = h->is.speed};
     }
 
+    b->hosts_left_out = 0;
     take_summary(s, now, &p);
     for (size_t pos = 0; hooks->next_peer(hooks->domains.arg, now, &pos, &p);)
         take_summary(s, now, &p);

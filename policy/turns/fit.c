@@ -25,7 +25,7 @@ static unsigned seats_in(const struct turn_job *j, int cpus, uint64_t by_memory)
 {
     uint64_t by_cpus = cpus > 0 ? (unsigned)cpus / j->shape.node_vcpus : 0;
 
-    return (unsigned)vi_lesser(vi_lesser(by_cpus, by_memory), j->terms.is_spread ? 1 : TURN_NODES);
+    return (unsigned)vi_lesser(vi_lesser(by_cpus, by_memory), TURN_NODES);
 }
 
 static uint64_t nodes_in(const struct turn_job *j, int64_t kb)
@@ -58,14 +58,30 @@ static unsigned seats_alone(const struct turn_job *j, const struct turn_host *h)
     return h->is.takes_nodes ? seats_in(j, turn_cpus_for(j, h), nodes_in(j, (int64_t)h->is.kb)) : 0;
 }
 
-static unsigned count_seats(const struct turn_book *b, const struct turn_job *j, seats_fn *seats)
+struct tally {
+    unsigned seats, hosts;
+};
+
+static void add_seats(struct tally *t, unsigned seats)
+{
+    t->seats += seats;
+    t->hosts += seats > 0;
+}
+
+static bool is_enough(const struct turn_job *j, struct tally t)
+{
+    return t.seats >= j->shape.nodes && t.hosts >= j->shape.least_hosts;
+}
+
+static struct tally count_seats(const struct turn_book *b, const struct turn_job *j,
+                                seats_fn *seats)
 {
     const struct turn_host *h;
-    unsigned n = 0;
+    struct tally t = {0};
 
     EACH_HOST (b, h)
-        n += seats(j, h);
-    return n;
+        add_seats(&t, seats(j, h));
+    return t;
 }
 
 /* ---- packing ---- */
@@ -106,15 +122,15 @@ static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j, 
 {
     for (uint32_t speed = b->top_speed, next; speed; speed = next) {
         const struct turn_host *h;
-        unsigned n = 0;
+        struct tally t = {0};
 
         next = 0;
         EACH_HOST (b, h)
             if (is_as_fast(h, speed))
-                n += seats(j, h);
+                add_seats(&t, seats(j, h));
             else if (h->is.speed > next)
                 next = h->is.speed;
-        if (n >= j->shape.nodes)
+        if (is_enough(j, t))
             return speed;
     }
     return 0;
@@ -128,15 +144,16 @@ static void pack(struct turn_book *b, const struct turn_job *j, seats_fn *seats)
 
     EACH_HOST (b, h)
         h->picks = 0;
-    for (unsigned left = j->shape.nodes; left > 0;) {
+    for (unsigned left = j->shape.nodes, hosts = 1; left > 0; hosts++) {
+        unsigned most = left - (unsigned)vi_excess(j->shape.least_hosts, hosts);
         struct turn_host *best = NULL;
 
         EACH_HOST (b, h)
             if (!h->picks && is_as_fast(h, speed) && seats(j, h) &&
-                (!best || is_better(j, seats, left, h, best)))
+                (!best || is_better(j, seats, most, h, best)))
                 best = h;
         VI_ASSERT(best);
-        best->picks = (unsigned)vi_lesser(seats(j, best), left);
+        best->picks = (unsigned)vi_lesser(seats(j, best), most);
         left -= best->picks;
     }
 }
@@ -180,8 +197,9 @@ static struct turn_quote quote_of(struct turn_book *b, unsigned position)
 struct turn_quote turn_ideal(const struct turn_book *b, const struct turn_job *j)
 {
     unsigned each = (unsigned)vi_greater(1, seats_in(j, (int)b->widest, TURN_NODES));
+    uint64_t hosts = vi_greater((j->shape.nodes + each - 1) / each, j->shape.least_hosts);
 
-    return (struct turn_quote){b->top_speed, (j->shape.nodes + each - 1) / each, 0};
+    return (struct turn_quote){b->top_speed, (unsigned)hosts, 0};
 }
 
 static void begin_quote(struct turn_book *b, const struct turn_job *j)
@@ -196,18 +214,18 @@ static void begin_quote(struct turn_book *b, const struct turn_job *j)
         x->host->own = x->is.running + x->is.stopped;
 }
 
-/* Adds another job's CPUs to those that this one may take. Returns the seats that it gains. */
-static unsigned release(const struct turn_job *j, const struct turn_job *other)
+/* Adds another job's CPUs to those that this one may take. */
+static void release(const struct turn_job *j, const struct turn_job *other, struct tally *t)
 {
-    unsigned gained = 0;
-
     for (const struct turn_spot *x = other->spot; x < other->spot + other->n_spots; x++) {
         unsigned before = seats_so_far(j, x->host);
 
         x->host->released += (int)x->is.vcpus;
-        gained += seats_so_far(j, x->host) - before;
+
+        unsigned gained = seats_so_far(j, x->host) - before;
+        t->seats += gained;
+        t->hosts += gained && !before;
     }
-    return gained;
 }
 
 /* The jobs ahead only take more as a decision goes on, so a count stays a bound. That spares a long
@@ -229,28 +247,31 @@ static bool lacks_cpus(struct turn_book *b, const struct turn_job *j)
 static enum turn_why why_not(const struct turn_book *b, const struct turn_job *j)
 {
     const struct turn_host *h;
-    unsigned beside_jobs = 0, alone = 0;
+    struct tally beside_jobs = {0}, alone = {0};
 
     EACH_HOST (b, h) {
         if (!h->is.takes_nodes)
             continue;
-        beside_jobs += h->closed_s > 0 ? 0 : seats_in(j, turn_cpus_for(j, h) - h->ahead, UINT_MAX);
-        alone += seats_in(j, turn_cpus_for(j, h), UINT_MAX);
+        if (h->closed_s <= 0)
+            add_seats(&beside_jobs, seats_in(j, turn_cpus_for(j, h) - h->ahead, UINT_MAX));
+        add_seats(&alone, seats_in(j, turn_cpus_for(j, h), UINT_MAX));
     }
-    if (beside_jobs >= j->shape.nodes)
+    if (is_enough(j, beside_jobs))
         return TURN_WHY_MEMORY;
-    return alone >= j->shape.nodes ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
+    return is_enough(j, alone) ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
 }
 
 /* Releases the jobs from `*last` upwards until there are more seats. False: none is left. */
-static bool gain_seats(struct turn_book *b, unsigned position, unsigned *last, unsigned *seats)
+static bool gain_seats(struct turn_book *b, unsigned position, unsigned *last, struct tally *t)
 {
+    const unsigned before = t->seats;
+
     while (*last > position + 1) {
         const struct turn_job *other = b->order[--*last];
-        unsigned gained = other->has_turn ? release(b->order[position], other) : 0;
 
-        *seats += gained;
-        if (gained)
+        if (other->has_turn)
+            release(b->order[position], other, t);
+        if (t->seats > before)
             return true;
     }
     return false;
@@ -265,15 +286,16 @@ bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
     }
 
     begin_quote(b, j);
-    if (count_seats(b, j, seats_by_rank) < j->shape.nodes) {
+    if (!is_enough(j, count_seats(b, j, seats_by_rank))) {
         j->why = why_not(b, j);
         return false;
     }
 
     const struct turn_quote ideal = turn_ideal(b, j);
-    unsigned seats = count_seats(b, j, seats_so_far), last = b->n_jobs, best_last = 0, tried = 0;
+    struct tally seats = count_seats(b, j, seats_so_far);
+    unsigned last = b->n_jobs, best_last = 0, tried = 0;
     do {
-        if (seats < j->shape.nodes)
+        if (!is_enough(j, seats))
             continue;
 
         pack(b, j, seats_so_far);
@@ -291,7 +313,7 @@ bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
         begin_quote(b, j);
         for (unsigned i = best_last; i < b->n_jobs; i++)
             if (b->order[i]->has_turn)
-                (void)release(j, b->order[i]);
+                release(j, b->order[i], &seats);
         pack(b, j, seats_so_far);
     }
     return true;
@@ -328,7 +350,7 @@ bool turn_fit_in_place(struct turn_book *b, unsigned position, struct turn_quote
 
 bool turn_fit_alone(struct turn_book *b, const struct turn_job *j)
 {
-    if (count_seats(b, j, seats_alone) < j->shape.nodes)
+    if (!is_enough(j, count_seats(b, j, seats_alone)))
         return false;
 
     pack(b, j, seats_alone);
@@ -338,15 +360,17 @@ bool turn_fit_alone(struct turn_book *b, const struct turn_job *j)
 enum turn_why turn_never_fits(const struct turn_book *b, const struct turn_job *j)
 {
     const struct turn_host *h;
-    unsigned by_cpus = 0, by_both = 0;
+    struct tally by_cpus = {0}, by_both = {0};
 
     EACH_HOST (b, h) {
         if (!h->is.all_kb)
             continue;
-        by_cpus += seats_in(j, (int)h->most_cpus, UINT_MAX);
-        by_both += seats_in(j, (int)h->most_cpus, nodes_in(j, (int64_t)h->is.all_kb));
+        add_seats(&by_cpus, seats_in(j, (int)h->most_cpus, UINT_MAX));
+        add_seats(&by_both, seats_in(j, (int)h->most_cpus, nodes_in(j, (int64_t)h->is.all_kb)));
     }
-    if (by_cpus < j->shape.nodes)
+    if (by_cpus.seats < j->shape.nodes)
         return TURN_WHY_TOO_MANY_CPUS;
-    return by_both < j->shape.nodes ? TURN_WHY_TOO_MUCH_MEMORY : TURN_WHY_NONE;
+    if (!is_enough(j, by_cpus))
+        return TURN_WHY_TOO_MANY_HOSTS;
+    return is_enough(j, by_both) ? TURN_WHY_NONE : TURN_WHY_TOO_MUCH_MEMORY;
 }

@@ -6,8 +6,8 @@
 #include "peer/base/index/id_index.h"
 #include "policy/turns/wire.h"
 
-#define TURN_HOSTS    2048 /* in the book; those that only have a summary get half of that */
-#define TURN_ANY_HARM 1000 /* more than parking all jobs does */
+#define TURN_HOSTS    (2 * TURN_IDLE_HOSTS) /* in the book, with those that have jobs' nodes */
+#define TURN_ANY_HARM 1000                  /* more than parking all jobs does */
 
 static inline vi_time turn_sooner(vi_time a, vi_time b)
 {
@@ -80,6 +80,7 @@ struct turn_spot {
 struct turn_shape {
     unsigned nodes, running, hosts, vcpus;
     unsigned node_vcpus, talk_pct;
+    unsigned least_hosts;
     uint64_t node_kb, copied_kb;
     uint32_t copy_s;
     bool is_active, is_movable, may_be_parked;
@@ -174,6 +175,7 @@ struct turn_book {
     unsigned n_hosts; /* places that were ever used */
     struct turn_host host[TURN_HOSTS];
     struct id_index hosts;
+    unsigned hosts_left_out;
     uint32_t top_speed;
     unsigned widest; /* the most CPUs of a host */
     unsigned cpus;   /* of all hosts, for jobs */

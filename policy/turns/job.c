@@ -113,6 +113,7 @@ static void sum_up(struct turn_job *j)
         sum->node_vcpus = r->vcpus;
         sum->node_kb = r->kb;
         sum->vcpus = r->nodes * r->vcpus;
+        sum->least_hosts = (unsigned)vi_lesser(r->apart, r->nodes);
     }
 }
 

@@ -17,6 +17,7 @@
 #define TURN_NODES        64   /* of a job that is placed or moved as a whole */
 #define TURN_VCPUS        128  /* of such a node */
 #define TURN_JOBS         2048 /* in a domain, with those that only ask for an offer */
+#define TURN_IDLE_HOSTS   1024 /* of a domain, among which a job's place is chosen */
 #define TURN_TAG          8    /* bytes of a host's id that stand for it in a place */
 #define TURN_MESSAGE_MAX  1000
 #define TURN_RUN_TIME_MAX (365 * 24 * 3600) /* seconds */
@@ -47,7 +48,6 @@ struct turn_terms {
     uint32_t run_time_s; /* 0: it is no job */
     uint32_t priority, shares;
     bool has_rules;  /* so only the host's policy, which knows them, migrates its nodes */
-    bool is_spread;  /* a rule allows one node on each host */
     bool stays_home; /* it is a LAN, whose machines are there */
 };
 
@@ -99,6 +99,7 @@ struct turn_request {
     /* MAKE */
     unsigned nodes, vcpus;
     uint64_t kb;
+    unsigned apart; /* of those nodes, that a `spread` rule keeps on different hosts */
     /* START */
     struct turn_place at;
     struct vi_id domain; /* in which those hosts are; zero: this one */
@@ -160,6 +161,7 @@ enum turn_why {
     TURN_WHY_LIMITS, /* of the lender */
     TURN_WHY_TOO_MANY_CPUS,
     TURN_WHY_TOO_MUCH_MEMORY,
+    TURN_WHY_TOO_MANY_HOSTS,
     TURN_WHYS
 };
 
@@ -184,7 +186,7 @@ struct turn_here {
 };
 struct turn_here turns_here(const struct turns *s, const struct vi_id *env);
 
-/* These three are answered by the representative alone. */
+/* These are answered by the representative alone. */
 enum turn_state { TURN_RUNS, TURN_STARTS, TURN_MOVES, TURN_PARKED, TURN_WAITS, TURN_STATES };
 
 struct turn_row {
@@ -201,6 +203,8 @@ struct turn_row {
 bool turns_next_row(const struct turns *s, unsigned *pos, struct turn_row *out);
 /* Is this host the representative, and has it heard the hosts for long enough to know all jobs? */
 bool turns_knows_all(const struct turns *s, vi_time now);
+/* How many hosts get no nodes, because the domain has more than TURN_IDLE_HOSTS. */
+unsigned turns_hosts_left_out(const struct turns *s);
 /* Lists the host of each node for which CPUs are kept in this domain, and returns their number.
  * That is 0 for another job with a turn, and -1 if the environment has no turn here. */
 int turns_planned(const struct turns *s, const struct vi_id *env, struct vi_id out[TURN_NODES]);

@@ -71,6 +71,11 @@ bool turns_next_row(const struct turns *s, unsigned *pos, struct turn_row *out)
     return false;
 }
 
+unsigned turns_hosts_left_out(const struct turns *s)
+{
+    return s->book ? s->book->hosts_left_out : 0;
+}
+
 int turns_planned(const struct turns *s, const struct vi_id *env, struct vi_id out[TURN_NODES])
 {
     const struct turn_job *j = turn_job_find(s->book, env);

@@ -77,6 +77,7 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
         F_UINT(turn_msg, wish.request.nodes, TURN_NODES),
         F_UINT(turn_msg, wish.request.vcpus, TURN_VCPUS),
         F_UINT(turn_msg, wish.request.kb, KB_MOST),
+        F_UINT(turn_msg, wish.request.apart, TURN_NODES),
         F_STRUCT(turn_msg, wish.request.at, place_codec),
         F_NIL_IF_ZERO(turn_msg, wish.request.domain, F_BYTES(turn_msg, wish.request.domain)),
         F_BOOL(turn_msg, wish.is_firm),

@@ -137,6 +137,18 @@ def never_fits():
 
 
 @test
+def a_rule_spreads_only_its_nodes():
+    """the others stay packed, so the job fits although it has more nodes than there are hosts"""
+    with open(path := lab.dir + "/ruled.conf", "w") as f:
+        f.write("name = ruled\nguests = 3\nkernel = vmlinuz\nmemory = 64\nrun-time = 1h\n")
+        f.write('rule = {"spread ruled-2 ruled-3"}\n')
+    typing.violin("env", "apply", path, timeout=120)
+    host_of = {name: h for h, name in nodes("ruled")}
+    assert len(host_of) == 3 and host_of["ruled-2"] is not host_of["ruled-3"], host_of
+    remove("ruled")
+
+
+@test
 def a_second_job_waits():
     """it outlives Ctrl-C and a restart, and runs when the first has stopped"""
     typing.violin(*creation("first", "1h"), timeout=120)

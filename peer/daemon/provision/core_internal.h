@@ -392,6 +392,9 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
                             const struct provision_answer *a);
 
 /* place/core_hosts.c */
+/* How many guests the largest `spread` rule with this one has, in the file or the environment. */
+unsigned provision_widest_spread(const struct provision *m, const struct provision_job *j,
+                                 const struct provision_item *t);
 /* Gives each guest a host that has none. Returns 0, VI_EAGAIN while the hosts aren't known yet, or
  * VI_EFULL with why. */
 int provision_place(struct provision *m, vi_time now, struct provision_job *j,

@@ -10,14 +10,6 @@
 
 /* ---- the core's questions ---- */
 
-static bool is_spread(const struct env *e)
-{
-    for (const struct policy_rule *r = e->rule; r < e->rule + e->n_rules; r++)
-        if (r->kind == POLICY_RULE_SPREAD)
-            return true;
-    return false;
-}
-
 static bool terms(void *arg, const struct vi_id *id, struct turn_terms *out)
 {
     const struct env *e = envs_by_id(arg, id);
@@ -28,7 +20,6 @@ static bool terms(void *arg, const struct vi_id *id, struct turn_terms *out)
                                .priority = e->priority,
                                .shares = e->def.shares,
                                .has_rules = e->n_rules > 0,
-                               .is_spread = is_spread(e),
                                .stays_home = env_is_lan(&e->def) || e->attached};
     return true;
 }

@@ -13,7 +13,9 @@ const char *queue_why(enum turn_why why)
         [TURN_WHY_MEMORY] = "the hosts with free CPUs lack memory",
         [TURN_WHY_LIMITS] = "the other domain's limits are reached",
         [TURN_WHY_TOO_MANY_CPUS] = "no allowed domain has so many CPUs for its nodes",
-        [TURN_WHY_TOO_MUCH_MEMORY] = "no allowed domain has so much memory for its nodes"};
+        [TURN_WHY_TOO_MUCH_MEMORY] = "no allowed domain has so much memory for its nodes",
+        [TURN_WHY_TOO_MANY_HOSTS] =
+            "no allowed domain has so many hosts as its `spread` rule needs"};
 
     return texts[why];
 }
@@ -68,6 +70,7 @@ static void write_queue(struct daemon *d, struct rpc_call *call)
 
     put_text(w, "representative", d->me.name);
     put_bool(w, "complete", turns_knows_all(d->queue->core, daemon_now()));
+    put_uint(w, "hosts_left_out", turns_hosts_left_out(d->queue->core));
     put_array(w, "jobs");
     for (unsigned pos = 0; turns_next_row(d->queue->core, &pos, &row);) {
         const struct env *e = envs_by_id(d, &row.env);

@@ -158,6 +158,21 @@ static unsigned kind_broken(const struct provision_job *j, const struct provisio
     return kind;
 }
 
+unsigned provision_widest_spread(const struct provision *m, const struct provision_job *j,
+                                 const struct provision_item *t)
+{
+    const struct policy_rules *rules =
+        m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
+    uint8_t tag[POLICY_RULE_TAG];
+
+    policy_rule_tag(&t->uuid, tag);
+    unsigned n = rules ? policy_rule_widest_spread(rules, &j->env, tag) : 0;
+    for (const struct provision_rule *r = j->spec.rule; r < j->spec.rule + j->spec.n_rules; r++)
+        if (r->kind == POLICY_RULE_SPREAD && names(r, t->number) && r->n > n)
+            n = r->n;
+    return n;
+}
+
 /* Chooses a host for the guest. If there is none, returns false, and in `rule` the rule that keeps
  * it from a host with room, or "". */
 static bool place(const struct provision *m, struct provision_job *j, struct provision_item *t,
@@ -296,16 +311,14 @@ static int look_at_hosts(struct provision *m, struct provision_job *j, const cha
     return 0;
 }
 
-static int place_first(struct provision *m, struct provision_job *j, unsigned n,
+static int place_guest(struct provision *m, struct provision_job *j, struct provision_item *t,
                        char why[PROVISION_WHY])
 {
-    for (struct provision_item *t = j->item; t < j->item + n; t++) {
-        char rule[POLICY_RULE_TEXT] = "";
-        bool is_bound = t->fixed || (t->head && j->away.stage == AWAY_FOUND);
+    char rule[POLICY_RULE_TEXT] = "";
+    bool is_bound = t->fixed || (t->head && j->away.stage == AWAY_FOUND);
 
-        if (!t->placed && (is_bound || !place(m, j, t, rule)))
-            return has_no_host(j, t, rule, why);
-    }
+    if (!t->placed && (is_bound || !place(m, j, t, rule)))
+        return has_no_host(j, t, rule, why);
     return 0;
 }
 
@@ -334,10 +347,17 @@ static void number_in_blocks(const struct provision *m, struct provision_job *j)
         node[i].host = j->host[host[i]].h.id;
 }
 
+/* Nodes that must be apart go before the others, which might take the last room of a host. */
 static int place_all(struct provision *m, struct provision_job *j, char why[PROVISION_WHY])
 {
     bool is_first_try = !has_placed_nodes(j);
-    int err = place_first(m, j, j->n, why);
+    int err = 0;
+
+    for (struct provision_item *t = j->item; !err && t < j->item + j->n; t++)
+        if (t->head || provision_widest_spread(m, j, t))
+            err = place_guest(m, j, t, why);
+    for (struct provision_item *t = j->item; !err && t < j->item + j->n; t++)
+        err = place_guest(m, j, t, why);
 
     if (!err && is_first_try)
         number_in_blocks(m, j);
@@ -349,7 +369,7 @@ static int look_abroad(struct provision *m, vi_time now, struct provision_job *j
                        char why[PROVISION_WHY])
 {
     if (j->away.stage == AWAY_CHOSEN && j->item[0].head && !j->item[0].done)
-        return place_first(m, j, 1, why) ? VI_EFULL : VI_EAGAIN;
+        return place_guest(m, j, j->item, why) ? VI_EFULL : VI_EAGAIN;
 
     j->away.stage = AWAY_SOUGHT;
     j->since = now; /* the search has its own bounds */

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/amount.h"
 #include "peer/base/err.h"
 
 #define WISH_EVERY (200 * VI_MSEC)
@@ -20,10 +21,14 @@ _Static_assert(PROVISION_GUESTS <= TURN_NODES, "a place has all nodes");
 /* ---- who waits ---- */
 
 /* Further nodes join those that exist, and a person's choice of a host is followed. */
-static bool describe_making(const struct provision_job *j, struct turn_request *r)
+static bool describe_making(const struct provision *m, const struct provision_job *j,
+                            struct turn_request *r)
 {
     *r = (struct turn_request){TURN_WISH_MAKE, .nodes = provision_count_nodes(j),
                                .vcpus = j->spec.vcpus, .kb = j->spec.kb};
+    for (const struct provision_item *t = j->item + j->n - r->nodes; t < j->item + j->n; t++)
+        r->apart = (unsigned)vi_greater(r->apart, provision_widest_spread(m, j, t));
+
     for (unsigned i = 1; i <= PROVISION_GUESTS; i++)
         if (j->census.taken[i])
             return false;
@@ -85,7 +90,7 @@ bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_jo
     struct turn_request r;
     char domain[PROVISION_DOMAIN] = "";
     bool takes_turn = j->kind == PROVISION_MAKE
-                          ? describe_making(j, &r)
+                          ? describe_making(m, j, &r)
                           : j->kind == PROVISION_START && describe_start(m, j, &r, domain);
 
     if (!takes_turn || !is_job(m, j)) {
@@ -186,7 +191,7 @@ void provision_turn_resume(struct provision *m, vi_time now, struct provision_jo
     j->turn.since = now - (waited > 0 ? waited : 0);
     j->turn.is_noted = true;
     if (j->kind == PROVISION_MAKE)
-        (void)describe_making(j, &j->turn.request);
+        (void)describe_making(m, j, &j->turn.request);
     else
         j->turn.request.kind = TURN_WISH_START;
 }

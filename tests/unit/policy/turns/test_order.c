@@ -26,6 +26,20 @@ static void test_a_job_is_packed_on_the_fewest_hosts(void **state)
         assert_int_equal(j->parkings + j->migrations, 0);
 }
 
+static void test_a_spread_rule_takes_as_many_hosts_as_it_names_nodes(void **state)
+{
+    (void)state;
+    open_world(3, 0);
+    struct job *two = begin((struct job){.nodes = 4, .vcpus = 1, .apart = 2, .run_time_s = HOUR});
+    struct job *all = begin((struct job){.nodes = 6, .vcpus = 2, .apart = 3, .run_time_s = HOUR});
+    struct job *more = order((struct job){.nodes = 4, .vcpus = 1, .apart = 4, .run_time_s = HOUR});
+
+    assert_int_equal(hosts_of(two), 2);
+    assert_int_equal(hosts_of(all), 3);
+    RUN_UNTIL(more->stage == IS_REFUSED, SOON);
+    assert_int_equal(more->verdict.why, TURN_WHY_TOO_MANY_HOSTS);
+}
+
 static void test_jobs_that_come_at_once_get_different_cpus(void **state)
 {
     (void)state;
@@ -504,6 +518,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         WORLD_TEST(test_a_job_is_packed_on_the_fewest_hosts),
+        WORLD_TEST(test_a_spread_rule_takes_as_many_hosts_as_it_names_nodes),
         WORLD_TEST(test_jobs_that_come_at_once_get_different_cpus),
         WORLD_TEST(test_the_faster_host_is_taken),
         WORLD_TEST(test_a_job_that_never_fits_is_refused_with_the_cause),

@@ -93,6 +93,7 @@ static void draw_wish(struct turn_wish *w)
     w->request.nodes = 1 + up_to(TURN_NODES - 1);
     w->request.vcpus = 1 + up_to(TURN_VCPUS - 1);
     w->request.kb = 1 + draw_bits(41);
+    w->request.apart = up_to(TURN_NODES);
     draw_place(&w->request.at);
     draw_id(&w->request.domain);
     w->is_firm = up_to(1);

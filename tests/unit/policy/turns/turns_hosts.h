@@ -43,6 +43,7 @@ struct job {
     uint32_t run_time_s, priority, shares;
     double need_s;
     unsigned asker; /* a host of its home */
+    unsigned apart;
     bool anywhere, is_pinned, is_idle;
 
     struct vi_id id;

@@ -63,8 +63,12 @@ static inline void ask_for_turn(struct job *j, enum turn_wish_kind kind)
     trace(&w.host[j->asker], j, "it is ordered");
     j->stage = WAITS;
     j->ordered_at = w.now;
-    j->request = (struct turn_request){kind, j->request.attempt + 1, .nodes = j->nodes,
-                                       .vcpus = j->vcpus, .kb = j->gib * GIB};
+    j->request = (struct turn_request){kind,
+                                       j->request.attempt + 1,
+                                       .nodes = j->nodes,
+                                       .vcpus = j->vcpus,
+                                       .kb = j->gib * GIB,
+                                       .apart = j->apart};
     EACH_NODE (j, x)
         turn_place_add(&j->request.at, &x->host->id);
     wish(j);
