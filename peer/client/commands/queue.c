@@ -20,9 +20,8 @@ static void print_queue(const msgpack_object *r)
     if (!cli_is_true(r, "complete"))
         cli_warn("the representative is new, and may not have heard of all jobs yet");
     if (cli_get_number(r, "hosts_left_out", 0) > 0)
-        cli_warn("%.0f hosts get no jobs, since the domain has more hosts than a queue can use: "
-                 "divide it into domains that lend to each other",
-                 cli_get_number(r, "hosts_left_out", 0));
+        cli_warn("some hosts get no jobs, since the domain has more hosts than a queue can use: "
+                 "divide it into domains that lend to each other");
 }
 
 void cli_explain_turn(struct cli_client *c, const char *env)

@@ -21,6 +21,7 @@ struct cfg_setting {
     char key[CFG_KEY];
     unsigned line, n;
     bool is_list, taken;
+    unsigned odd_line; /* has a character that isn't printable ASCII, which became `?`; 0: none */
     struct cfg_item item[CFG_ITEMS];
 };
 
@@ -43,9 +44,12 @@ struct cfg_device {
 
 /* syntax.c */
 bool cfg_parse(struct cfg_reading *r, const char *text);
-/* Marks the setting as read. NULL: the text lacks it. */
+/* NULL: the text lacks it. */
+struct cfg_setting *cfg_find(struct cfg_reading *r, const char *key);
+/* The same, and marks the setting as read. */
 struct cfg_setting *cfg_take(struct cfg_reading *r, const char *key);
-bool cfg_is_single(struct cfg_reading *r, const struct cfg_setting *s);
+/* The same, but a list in place of one value, or the reverse, is passed over as in xl. */
+struct cfg_setting *cfg_take_as(struct cfg_reading *r, const char *key, bool is_list);
 /* In decimal, octal or hexadecimal, as xl reads it. It sets no refusal. */
 bool cfg_number(const char *text, long long *out);
 

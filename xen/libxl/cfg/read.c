@@ -7,14 +7,21 @@
 #include "peer/base/text.h"
 
 #define MIB_LEAST  16
+#define MIB_USUAL  32
 #define MIB_MOST   (16 << 20)
 #define VCPUS_MOST 128
+
+static bool is_plain(struct cfg_reading *r, const struct cfg_setting *s)
+{
+    return !s->odd_line || cfg_refuse(r->found, s->odd_line,
+                                      "`%s` can only have printable ASCII characters", s->key);
+}
 
 /* Without the setting, *out stays as it is. The same holds for the next function. */
 static bool take_text(struct cfg_reading *r, const char *key, const char **out, unsigned *line)
 {
-    const struct cfg_setting *s = cfg_take(r, key);
-    if (!s || !cfg_is_single(r, s))
+    const struct cfg_setting *s = cfg_take_as(r, key, false);
+    if (!s || !is_plain(r, s))
         return !s;
 
     *out = s->item[0].text;
@@ -25,10 +32,10 @@ static bool take_text(struct cfg_reading *r, const char *key, const char **out, 
 static bool take_number(struct cfg_reading *r, const char *key, uint32_t least, uint32_t most,
                         uint32_t *out)
 {
-    const struct cfg_setting *s = cfg_take(r, key);
+    const struct cfg_setting *s = cfg_take_as(r, key, false);
     long long n;
-    if (!s || !cfg_is_single(r, s))
-        return !s;
+    if (!s)
+        return true;
 
     const char *text = s->item[0].text;
     if (!cfg_number(text, &n) || n < least || n > most)
@@ -86,6 +93,11 @@ static bool read_memory(struct cfg_reading *r)
         return cfg_refuse(r->found, cfg_take(r, "memory")->line,
                           "`memory` is more than `maxmem` in line %u: raise that, too",
                           cfg_take(r, "maxmem")->line);
+
+    if (!mib && !max_mib)
+        objections_warn(r->found, "without `memory`, it has %d MiB, as in xl", MIB_USUAL);
+    if (!mib)
+        mib = max_mib ? max_mib : MIB_USUAL;
 
     r->guest->is.target_kb = (uint64_t)mib << 10;
     r->guest->is.max_kb = (uint64_t)(max_mib ? max_mib : mib) << 10;
@@ -161,9 +173,17 @@ static bool read_action(struct cfg_reading *r, const char *key, const char *acti
 
 static bool read_other_settings(struct cfg_reading *r)
 {
-    for (const struct cfg_setting *s = r->setting; s < r->setting + r->n; s++)
+    const char *options = r->guest->is.options;
+
+    for (const struct cfg_setting *s = r->setting; s < r->setting + r->n; s++) {
+        size_t before = strlen(options);
         if (!s->taken && !cfg_read_option(r, s))
             return false;
+
+        bool has_effect = s->taken || strlen(options) > before;
+        if (has_effect && !is_plain(r, s))
+            return false;
+    }
     return true;
 }
 
@@ -171,8 +191,8 @@ static bool is_whole(struct cfg_reading *r)
 {
     const struct cfg_guest *g = r->guest;
 
-    if (!g->is.name[0] || !g->is.target_kb)
-        return cfg_refuse(r->found, 0, "`%s` is missing", g->is.name[0] ? "memory" : "name");
+    if (!g->is.name[0])
+        return cfg_refuse(r->found, 0, "`name` is missing");
     if (g->is.has_ramdisk && !g->is.has_kernel)
         return cfg_refuse(r->found, g->ramdisk.line, "`ramdisk` needs a `kernel`");
     return true;

@@ -51,6 +51,11 @@ static char *next_pair(char **rest, char **value)
     return key;
 }
 
+static bool read_trust(struct cfg_reading *r, struct cfg_device of, const char *word)
+{
+    return cfg_add_option(r, of, "trusted", strcmp(word, "trusted") ? "0" : "1");
+}
+
 typedef bool pair_reader(struct cfg_reading *r, struct cfg_device of, const char *key,
                          const char *value);
 
@@ -58,11 +63,12 @@ static bool read_pairs(struct cfg_reading *r, struct cfg_device of, char *spec, 
 {
     while (spec) {
         char *value, *key = next_pair(&spec, &value);
+        bool is_trust = !value && !strcmp(of.name, "vif") && is_either(key, "trusted", "untrusted");
 
-        if (key[0] && !value)
-            (void)cfg_pass_over(r, of.line, key);
-        if (value && !read(r, of, key, value))
+        if (is_trust ? !read_trust(r, of, key) : value && !read(r, of, key, value))
             return false;
+        if (key[0] && !value && !is_trust)
+            (void)cfg_pass_over(r, of.line, key);
     }
     return true;
 }
@@ -149,15 +155,23 @@ static bool read_vfb_pair(struct cfg_reading *r, struct cfg_device of, const cha
     return says_the_default || cfg_add_option(r, of, key, value);
 }
 
-/* xl gives each screen a keyboard. */
-static bool read_vfb(struct cfg_reading *r, struct cfg_device of, char *spec)
+static bool add_devid(struct cfg_reading *r, struct cfg_device of)
 {
-    const struct cfg_device keyboard = {"vkbs", "vkb", of.number, of.line};
     char number[12];
 
     snprintf(number, sizeof number, "%u", of.number);
-    return cfg_add_option(r, of, "devid", number) && read_pairs(r, of, spec, read_vfb_pair) &&
-           cfg_add_option(r, keyboard, "devid", number);
+    return cfg_add_option(r, of, "devid", number);
+}
+
+/* xl gives each screen a keyboard. */
+static bool add_keyboard(struct cfg_reading *r, struct cfg_device screen)
+{
+    return add_devid(r, (struct cfg_device){"vkbs", "vkb", screen.number, screen.line});
+}
+
+static bool read_vfb(struct cfg_reading *r, struct cfg_device of, char *spec)
+{
+    return add_devid(r, of) && read_pairs(r, of, spec, read_vfb_pair) && add_keyboard(r, of);
 }
 
 /* ---- disks ---- */
@@ -173,7 +187,7 @@ struct disk_spec {
 static bool is_format(const char *word)
 {
     return !word[0] || !strcmp(word, "raw") || !strncmp(word, "qcow", 4) || !strcmp(word, "vhd") ||
-           !strcmp(word, "qed");
+           is_either(word, "qed", "empty");
 }
 
 static char *without_prefixes(struct disk_spec *k, char *word)
@@ -185,6 +199,10 @@ static char *without_prefixes(struct disk_spec *k, char *word)
         (void)skip(&word, prefixes[i]);
     if (skip(&word, "qcow2:"))
         k->part[FORMAT] = "qcow2";
+    if (skip(&word, "qcow:") || skip(&word, "vhd:"))
+        k->part[FORMAT] = "another";
+    if (skip(&word, "iscsi:") || skip(&word, "nbd:") || skip(&word, "enbd:"))
+        k->part[SCRIPT] = "another";
     return word;
 }
 
@@ -215,8 +233,10 @@ static bool read_disk_word(struct cfg_reading *r, struct cfg_device of, struct d
         k->part[DEVTYPE] = word;
     else if (!strcmp(word, "discard") || !strcmp(word, "no-discard"))
         r->guest->disk[of.number].no_discard = word[0] == 'n';
-    else if (!strcmp(word, "trusted") || !strcmp(word, "untrusted"))
-        return cfg_add_option(r, of, "trusted", word[0] == 't' ? "1" : "0");
+    else if (is_either(word, "trusted", "untrusted"))
+        return read_trust(r, of, word);
+    else if (is_either(word, "colo", "no-colo"))
+        return cfg_add_option(r, of, "colo", word[0] == 'c' ? "1" : "0");
     else if (!strcmp(word, "direct-io-safe"))
         return cfg_add_option(r, of, word, "1");
     else if (!take_positional(k, word))
@@ -245,9 +265,11 @@ static bool read_disk_pair(struct cfg_reading *r, struct cfg_device of, struct d
 
 static const char *disk_fault(const struct hv_description *d, const struct disk_spec *k)
 {
+    bool is_empty = !k->part[TARGET][0] && !strcmp(k->part[FORMAT], "empty");
+
     if (strlen(k->part[VDEV]) >= sizeof d->disks[0].vdev || !hv_vdev_ok(k->part[VDEV]))
         return "a disk needs a `vdev` like xvdb";
-    if (!is_either(k->part[FORMAT], "raw", "qcow2"))
+    if (!is_empty && !is_either(k->part[FORMAT], "raw", "qcow2"))
         return "a disk's `format` must be raw or qcow2";
     if (!is_either(k->part[ACCESS], "r", "ro") && !is_either(k->part[ACCESS], "w", "rw"))
         return "a disk's `access` must be rw or ro";
@@ -302,10 +324,8 @@ static bool read_disk(struct cfg_reading *r, struct cfg_device of, char *spec)
 static bool read_each(struct cfg_reading *r, const char *list, const char *key, unsigned most,
                       bool (*read)(struct cfg_reading *r, struct cfg_device of, char *spec))
 {
-    const struct cfg_setting *s = cfg_take(r, key);
+    const struct cfg_setting *s = cfg_take_as(r, key, true);
 
-    if (s && !s->is_list)
-        return cfg_refuse(r->found, s->line, "`%s` is a list: put `[` and `]` around it", key);
     if (s && s->n > most)
         return cfg_refuse(r->found, s->item[most].line, "`%s` can have at most %u entries", key,
                           most);
@@ -316,9 +336,33 @@ static bool read_each(struct cfg_reading *r, const char *list, const char *key, 
     return true;
 }
 
+/* xl makes the screen of a PV guest without `vfb` from the settings that an HVM guest has. */
+static bool read_plain_screen(struct cfg_reading *r)
+{
+    static const char *const keys[] = {"vnc", "vncpasswd", "vncdisplay", "vncunused", "keymap"};
+    const struct cfg_setting *vnc = cfg_find(r, "vnc"), *vfb = cfg_find(r, "vfb");
+    long long is_on = 0;
+
+    if (r->guest->is.type != HV_PV || (vfb && vfb->is_list && vfb->n) || !vnc || vnc->is_list ||
+        !cfg_number(vnc->item[0].text, &is_on) || !is_on)
+        return true;
+
+    struct cfg_device of = {"vfbs", "vfb", .line = vnc->line};
+    if (!add_devid(r, of))
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        const struct cfg_setting *s = cfg_take_as(r, keys[i], false);
+
+        of.line = s ? s->line : vnc->line;
+        if (s && !cfg_add_option(r, of, s->key, s->item[0].text))
+            return false;
+    }
+    return add_keyboard(r, of);
+}
+
 bool cfg_read_devices(struct cfg_reading *r)
 {
     return read_each(r, "disks", "disk", HV_DISKS_MAX, read_disk) &&
            read_each(r, "nics", "vif", HV_VIFS_MAX, read_vif) &&
-           read_each(r, "vfbs", "vfb", CFG_SCREENS, read_vfb);
+           read_each(r, "vfbs", "vfb", CFG_SCREENS, read_vfb) && read_plain_screen(r);
 }

@@ -32,9 +32,10 @@ static const struct {
     const char *key, *value, *means;
 } spellings[] = {{"vga", "stdvga", "std"},
                  {"type", "ioemu", "vif_ioemu"},
-                 {"type", "netfront", ""},
                  {"altp2m", "0", "disabled"},
                  {"altp2m", "1", "mixed"},
+                 {"altp2m", "2", "external"},
+                 {"altp2m", "3", "limited"},
                  {"mca_caps", "lmce", "1"},
                  {"cpuid", "host", ""},
                  {"device_model_version", "qemu-xen", "qemu_xen"},
@@ -61,6 +62,7 @@ static const char *const ignored[] = {"vnclisten",
                                       "display",
                                       "xauthority",
                                       "backendtype",
+                                      "grant_usage",
                                       "bootloader_restrict",
                                       "bootloader_user",
                                       "spice",
@@ -188,6 +190,16 @@ static bool judge_uncarried(struct cfg_reading *r, struct cfg_device of, const c
                       name, o->why);
 }
 
+/* xl only warns of words in place of a number, and of an interface's unknown type. */
+static bool xl_drops(const struct option *o, const char *value)
+{
+    bool takes_number = o->form == OPTION_SWITCH || o->form == OPTION_NUMBER;
+    bool is_of_guest = !strstr(o->path, "/#/") && strcmp(o->name, "mca_caps") != 0;
+    long long n;
+
+    return !strcmp(o->name, "type") || (takes_number && is_of_guest && !cfg_number(value, &n));
+}
+
 static bool append(struct cfg_reading *r, struct cfg_device of, const struct option *o,
                    const char *value)
 {
@@ -229,8 +241,16 @@ bool cfg_add_option(struct cfg_reading *r, struct cfg_device of, const char *nam
         return true;
 
     json_t *checked = option_json(o, text, r->cpus);
+    if (!checked && option_usual(o, text, of.number))
+        return true;
+    if (!checked && xl_drops(o, text)) {
+        objections_warn(r->found,
+                        "line %u: `%s` has no effect, as in xl, since it can't be `%.40s`", of.line,
+                        name, value);
+        return true;
+    }
     if (!checked)
-        return option_usual(o, text, of.number) || refuse_value(r, of.line, o, value);
+        return refuse_value(r, of.line, o, value);
 
     json_decref(checked);
     return append(r, of, o, text);
@@ -354,7 +374,7 @@ static bool read_words(struct cfg_reading *r, const struct cfg_setting *s)
 
     const struct option *o = option_named(NULL, name);
     if (o && o->form != OPTION_WORDS && strcmp(name, "mca_caps") != 0)
-        return cfg_is_single(r, s);
+        return !cfg_take_as(r, s->key, false);
 
     for (unsigned i = 0; i < s->n; i++)
         if (!vi_text_item(words, sizeof words, ",", "%s", s->item[i].text))
@@ -363,12 +383,11 @@ static bool read_words(struct cfg_reading *r, const struct cfg_setting *s)
 }
 
 /* NULL: the text lacks it. */
-static const char *value_of(const struct cfg_reading *r, const char *key)
+static const char *value_of(struct cfg_reading *r, const char *key)
 {
-    for (const struct cfg_setting *s = r->setting; s < r->setting + r->n; s++)
-        if (!strcmp(s->key, key))
-            return s->n ? s->item[0].text : "";
-    return NULL;
+    const struct cfg_setting *s = cfg_find(r, key);
+
+    return !s ? NULL : s->n ? s->item[0].text : "";
 }
 
 /* The value of `bios` that this one of `firmware` stands for. NULL: none. */

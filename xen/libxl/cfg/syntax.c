@@ -42,7 +42,7 @@ bool cfg_number(const char *text, long long *out)
     return end > text && !*end && !errno;
 }
 
-static struct cfg_setting *find(struct cfg_reading *r, const char *key)
+struct cfg_setting *cfg_find(struct cfg_reading *r, const char *key)
 {
     for (struct cfg_setting *s = r->setting; s < r->setting + r->n; s++)
         if (!strcmp(s->key, key))
@@ -52,16 +52,22 @@ static struct cfg_setting *find(struct cfg_reading *r, const char *key)
 
 struct cfg_setting *cfg_take(struct cfg_reading *r, const char *key)
 {
-    struct cfg_setting *s = find(r, key);
+    struct cfg_setting *s = cfg_find(r, key);
 
     if (s)
         s->taken = true;
     return s;
 }
 
-bool cfg_is_single(struct cfg_reading *r, const struct cfg_setting *s)
+struct cfg_setting *cfg_take_as(struct cfg_reading *r, const char *key, bool is_list)
 {
-    return !s->is_list || cfg_refuse(r->found, s->line, "`%s` takes one value, not a list", s->key);
+    struct cfg_setting *s = cfg_take(r, key);
+    if (!s || s->is_list == is_list)
+        return s;
+
+    objections_warn(r->found, "line %u: `%s` has no effect, as in xl, since it takes %s", s->line,
+                    key, is_list ? "a list in `[` and `]`" : "one value, not a list");
+    return NULL;
 }
 
 /* ---- tokens ---- */
@@ -92,33 +98,43 @@ static void skip_lines(struct cursor *c)
 
 /* ---- values ---- */
 
-static bool read_string(struct cursor *c, char out[CFG_VALUE])
+/* An odd character matters only if the setting does, which isn't known yet. */
+static bool read_string(struct cursor *c, struct cfg_setting *s, char out[CFG_VALUE])
 {
     const struct xl_piece quoted = advance(c);
 
     for (const char *at = quoted.at + 1; at < quoted.at + quoted.len - 1; at++) {
-        if (*at == '\\' && !strchr("\\'\"", *++at))
+        bool is_escaped = *at == '\\';
+        at += is_escaped;
+        if (is_escaped && !strchr("\\'\"abfnrtvx01234567", *at))
             return cfg_refuse(c->r->found, c->line, "write a backslash as `\\\\`");
-        if (!vi_text_add(out, CFG_VALUE, "%c", *at == '\t' ? ' ' : *at))
+
+        bool is_tab = *at == (is_escaped ? 't' : '\t');
+        bool is_odd = !is_tab && (*at < ' ' || *at > '~' || (is_escaped && isalnum(*at)));
+        if (is_odd)
+            s->odd_line = c->line;
+        if (!vi_text_add(out, CFG_VALUE, "%c", is_tab ? ' ' : is_odd ? '?' : *at))
             return cfg_refuse(c->r->found, c->line, "the value is too long");
     }
-    return vi_text_is_printable(out) ||
-           cfg_refuse(c->r->found, c->line, "a value can only have printable ASCII characters");
+    return true;
 }
 
 /* Appends to `out`. */
-static bool read_atom(struct cursor *c, const char *key, char out[CFG_VALUE])
+static bool read_atom(struct cursor *c, struct cfg_setting *s, char out[CFG_VALUE])
 {
     const struct xl_piece p = c->token.text;
 
     if (c->token.kind == XL_STRING)
-        return read_string(c, out);
+        return read_string(c, s, out);
+    if (xl_piece_is(p, "["))
+        return cfg_refuse(c->r->found, c->line,
+                          "`%s` has lists in a list, and no such setting can migrate", s->key);
     if (c->token.kind == XL_OPEN_STRING)
         return cfg_refuse(c->r->found, c->line, "the closing %c is missing", *p.at);
     if (!isdigit((unsigned char)p.at[*p.at == '-']) ||
         !vi_text_add(out, CFG_VALUE, "%.*s", (int)p.len, p.at))
         return cfg_refuse(c->r->found, c->line,
-                          "`%s` needs a number, or a text in plain quotation marks", key);
+                          "`%s` needs a number, or a text in plain quotation marks", s->key);
 
     advance(c);
     return true;
@@ -131,7 +147,7 @@ static bool read_item(struct cursor *c, struct cfg_setting *s)
 
     if (!s->is_list && s->n)
         strcpy(value, s->item[--s->n].text);
-    if (!read_atom(c, s->key, value))
+    if (!read_atom(c, s, value))
         return false;
     if (s->n == CFG_ITEMS || r->used + strlen(value) >= sizeof r->texts)
         return cfg_refuse(r->found, c->line, "`%s` has too many values", s->key);
@@ -173,11 +189,11 @@ static struct cfg_setting *read_key(struct cursor *c)
     memcpy(key, c->token.text.at, c->token.text.len);
     advance(c);
 
-    if (!find(r, key) && r->n < CFG_SETTINGS)
+    if (!cfg_find(r, key) && r->n < CFG_SETTINGS)
         strcpy(r->setting[r->n++].key, key);
-    if (!find(r, key))
+    if (!cfg_find(r, key))
         cfg_refuse(r->found, c->line, "there are more than %d settings", CFG_SETTINGS);
-    return find(r, key);
+    return cfg_find(r, key);
 }
 
 static bool read_setting(struct cursor *c)
@@ -198,6 +214,7 @@ static bool read_setting(struct cursor *c)
         objections_warn(found, "line %u: `%s` replaces that of line %u", c->line, s->key, s->line);
 
     s->n = adds ? s->n : 0;
+    s->odd_line = adds ? s->odd_line : 0;
     s->is_list = is_list;
     s->line = c->line;
     if (!(is_list ? read_list : read_item)(c, s))

@@ -235,6 +235,8 @@ static void add_pairs(char *out, const char *options, struct cfg_device of)
 
         if (!strcmp(key, "rate")) {
             add_rate(out, options, of.number, l.value);
+        } else if (!strcmp(key, "trusted")) {
+            ADD(out, ",%s", strcmp(l.value, "0") ? "trusted" : "untrusted");
         } else {
             ADD(out, "%s%s=", vi_text_ending(out, "    \"") ? "" : ",", key);
             add_escaped(out, strcmp(l.value, "vif_ioemu") ? l.value : "ioemu");

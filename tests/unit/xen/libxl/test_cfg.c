@@ -40,6 +40,10 @@ static const struct {
     {"stdvga = 1; vga = 'none'; altp2m = 1", "vga=none\naltp2m=mixed\n"},
     {"cpuid = 'host'; e820_host = 1", ""},
     {"vif = ['mac=0:16:3e:0:0:1, type=netfront, model=e1000']", "vif0.model=e1000\n"},
+    {"vif = ['" MAC ",untrusted']", "vif0.trusted=0\n"},
+    {"disk = [',empty,hdc,r,cdrom,no-colo']", "disk0.cdrom=1\ndisk0.removable=1\n"},
+    {"type = 'pv'; vnc = 1; vncpasswd = 'b'",
+     "vfb0.devid=0\nvfb0.vnc=1\nvfb0.vncpasswd=b\nvkb0.devid=0\n"},
     {"vfb = ['type=vnc,keymap=de']", "vfb0.devid=0\nvfb0.keymap=de\nvkb0.devid=0\n"}};
 
 static struct cfg_guest guest;
@@ -113,6 +117,12 @@ static void a_fault_names_its_line(void **unused)
                                          "init_seclabel = 'a'",
                                          "vkb = ['backend-type=linux']",
                                          "vif = ['netdev=eth0']",
+                                         "vncpasswd = 'm\xc3\xbcll'",
+                                         "disk = ['/\xc3\xa4,,xvda']",
+                                         "disk = ['vhd:/a,xvda,w']",
+                                         "disk = ['iscsi:a,xvda,w']",
+                                         "disk = ['/a,,xvda,colo']",
+                                         "vnuma = [['pnode=0']]",
                                          "disk = ['/a,,xvda,a=1']"};
 
     (void)unused;
@@ -125,9 +135,18 @@ static void a_fault_names_its_line(void **unused)
 /* Violin's own options are among them, which no text may set. */
 static void what_has_no_effect_is_a_warning(void **unused)
 {
-    static const char *const lines[] = {
-        "home = '/dev/xvda3 ro'", "vif2 = ['a']", "vif = ['accel=x']", "vif = ['xenbr1']",
-        "cpus = 'node:0'",        "locked = 1",   "edit = 'x'"};
+    static const char *const lines[] = {"home = '/dev/xvda3 ro'",
+                                        "vif2 = ['a']",
+                                        "vif = ['accel=x']",
+                                        "vif = ['xenbr1']",
+                                        "cpus = 'node:0'",
+                                        "locked = 1",
+                                        "edit = 'x'",
+                                        "note = 'M\xc3\xbcller\\n'",
+                                        "acpi = 'yes'",
+                                        "boot = ['c']",
+                                        "vif = 'bridge=a'",
+                                        "vif = ['type=paravirtualised']"};
 
     (void)unused;
     for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
@@ -136,6 +155,26 @@ static void what_has_no_effect_is_a_warning(void **unused)
         assert_int_equal(found.n, 1);
         assert_memory_equal(found.warning[0], "line 2: ", strlen("line 2: "));
     }
+}
+
+static void memory_is_xls_by_default(void **unused)
+{
+    (void)unused;
+    assert_true(cfg_read(&guest, "name = 'a'; maxmem = 512", CPUS, &found));
+    assert_int_equal(guest.is.target_kb, 512 << 10);
+    assert_true(cfg_read(&guest, "name = 'a'", CPUS, &found));
+    assert_int_equal(guest.is.max_kb, 32 << 10);
+}
+
+/* xl takes `trusted=0` for an unknown argument. */
+static void an_untrusted_interface_is_written_as_xl_reads_it(void **unused)
+{
+    char text[XL_FILE_SIZE];
+
+    (void)unused;
+    assert_true(read_with("vif = ['" MAC ",untrusted']"));
+    write_and_read(text);
+    assert_non_null(strstr(text, ",untrusted"));
 }
 
 static void what_is_read_can_be_written(void **unused)
@@ -182,11 +221,14 @@ static void an_edit_travels_only_with_admitted_disks(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(settings_become_options),
-                                       cmocka_unit_test(disks_in_each_spelling),
-                                       cmocka_unit_test(a_fault_names_its_line),
-                                       cmocka_unit_test(what_has_no_effect_is_a_warning),
-                                       cmocka_unit_test(what_is_read_can_be_written),
-                                       cmocka_unit_test(an_edit_travels_only_with_admitted_disks)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(settings_become_options),
+        cmocka_unit_test(disks_in_each_spelling),
+        cmocka_unit_test(a_fault_names_its_line),
+        cmocka_unit_test(what_has_no_effect_is_a_warning),
+        cmocka_unit_test(memory_is_xls_by_default),
+        cmocka_unit_test(an_untrusted_interface_is_written_as_xl_reads_it),
+        cmocka_unit_test(what_is_read_can_be_written),
+        cmocka_unit_test(an_edit_travels_only_with_admitted_disks)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
