@@ -1,6 +1,7 @@
 """adapt_turns.py: two LAMMPS jobs take turns on two hosts of one CPU.
 
-SHORT_STEPS and LONG_STEPS set their lengths. The short one must outlast a migration."""
+SHORT_STEPS and LONG_STEPS set their lengths. dom0 shares the one CPU, and an emulated migration takes a minute of it.
+So the short job lasts for about the ten minutes of its `run-time`. The long one is only said to be long."""
 import os
 import re
 import shlex
@@ -11,7 +12,7 @@ from adapt_mpi import GUEST_WORDS, MELT, MEMORY
 from facts import bridge, copies, fact, follows, found, running, wait_for
 from xenlab import DOM0_MEM, JUMBO, XenHost, XenLab
 
-STEPS = {"short": int(os.environ.get("SHORT_STEPS", 1200)), "long": int(os.environ.get("LONG_STEPS", 1400))}
+STEPS = {"short": int(os.environ.get("SHORT_STEPS", 3200)), "long": int(os.environ.get("LONG_STEPS", 600))}
 RUN_TIME = {"short": "10m", "long": "2h"}
 AIM = 1.15
 lab = first = second = None
