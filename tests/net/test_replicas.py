@@ -72,6 +72,14 @@ def rounds_send_only_changes():
 
 
 @test
+def a_failed_freeze_is_a_shortfall():
+    home.sim("load shop-1 freezes=fails")
+    assert "shop-1 hasn't frozen" in vault.partly("env", "replicate", "shop", "--now")
+    home.sim("load shop-1 freezes=no")
+    assert "freeze_failed" not in round_now(vault) and "freeze_failed" not in replica(vault)
+
+
+@test
 def a_trial_leaves_the_point_alone():
     refused(vault, "guest restore shop-1@latest", "has the original")
     refused(vault, "guest restore shop-1@never --name test", "no point `never`")

@@ -41,9 +41,10 @@ struct replica_offer {
     bool has_disks;       /* so it is a job */
     struct disk_line line;
     int fd; /* for the agent, until that gets it; -1: none */
-    struct quiesce *frozen;
+    struct quiesce *frozen, *thawing;
     bool is_taken;
     enum consistency consistency;
+    bool freeze_failed;
     int err;
     char why[REPLICA_WHY];
 
@@ -204,6 +205,7 @@ static void on_thawed(void *offer, enum consistency is)
 
     o->refs--;
     o->consistency = is;
+    o->freeze_failed = quiesce_failure(o->thawing)[0];
     o->is_taken = true;
 }
 
@@ -219,6 +221,7 @@ static void on_stage(void *offer, uint64_t stage, uint64_t stages, uint64_t unus
     o->has_disks = stage != POINT_DETACHED;
     if (o->frozen) {
         o->refs++;
+        o->thawing = o->frozen;
         quiesce_end(o->frozen, on_thawed, o);
         o->frozen = NULL;
     }
@@ -417,6 +420,7 @@ int offer_answer(struct daemon *d, const struct vi_id *from, const struct replic
 
     a->is_taken = o->is_taken;
     a->consistency = o->consistency;
+    a->freeze_failed = o->freeze_failed;
     memcpy(a->why, o->why, sizeof a->why);
     return o->err;
 }

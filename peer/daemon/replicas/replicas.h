@@ -29,6 +29,7 @@ struct replica {
     char name[HV_NAME_MAX];
     struct vi_id source;       /* the host that has it, or may have it */
     char problem[REPLICA_WHY]; /* of its latest round; "": none */
+    bool freeze_failed;        /* in that round */
     enum replica_omission omission;
     unsigned n_disks;
     bool may_have_surplus, is_purged; /* the second: an operator wants all of its points removed */

@@ -315,6 +315,8 @@ static void take_consistency(struct replica_round *r, const struct replica_answe
         return;
 
     r->is_taken = true;
+    if (r->replica)
+        r->replica->freeze_failed = a->freeze_failed;
     r->row.label.consistency = a->consistency;
     if (a->consistency != CONSISTENCY_CRASH)
         (void)points_store_row(r->d, &r->q.round, &r->row);

@@ -334,6 +334,7 @@ static void write_replica(struct vi_writer *w, const struct daemon *d, const str
     if (newest) {
         put_text(w, "point", newest->label.name);
         write_round(w, newest);
+        put_flag(w, "freeze_failed", r->freeze_failed);
     }
     if (r->round)
         round_write_progress(w, r->round);

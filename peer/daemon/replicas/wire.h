@@ -85,6 +85,7 @@ struct replica_answer {
     /* SEND */
     bool is_taken; /* so `consistency` is final */
     enum consistency consistency;
+    bool freeze_failed; /* although the guest offers it */
 };
 
 /* What the source says about the guest of a round. */

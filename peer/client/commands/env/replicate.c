@@ -191,6 +191,12 @@ static int await_rounds(struct cli_client *c, const struct args *a)
         print_guests(env);
     if (env && !err && !a->json)
         print_fate(a, env);
+
+    for (const msgpack_object *g = NULL; !err && cli_each(cli_get(env, "guests"), &g);)
+        if (cli_is_true(g, "freeze_failed"))
+            cli_falls_short("%s hasn't frozen its file systems, so its point is as after a power "
+                            "cut: `violin history %s` on %s says why",
+                            cli_text(g, "name"), cli_text(g, "name"), cli_text(g, "host"));
     return cli_ended(c, err);
 }
 
