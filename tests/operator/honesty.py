@@ -15,9 +15,13 @@ def is_broken(rule, places):
             "pin": any(host != rule.get("host") for host in hosts), "never": rule.get("host") in hosts}[rule["kind"]]
 
 
+def warns(host):
+    return bool(call(host.socket, "status", {})["warnings"])
+
+
 class Watch:
-    def __init__(self, world):
-        self.world, self.has_run_since, self.unwarned = world, set(), {}
+    def __init__(self, world, warns=warns):
+        self.world, self.warns, self.has_run_since, self.unwarned = world, warns, set(), {}
 
     def troubles(self):
         """Pairs of a guest and a key of PATIENCE."""
@@ -40,8 +44,7 @@ class Watch:
 
     def look(self):
         troubles, now = set(self.troubles()), clock.monotonic()
-        is_ok = troubles and not any(call(host.socket, "status", {})["warnings"]
-                                     for host in self.world.home if host.proc)
+        is_ok = troubles and not any(self.warns(host) for host in self.world.home if host.proc)
         for guest, trouble in set() if is_ok else troubles & self.unwarned.keys():
             self.world.note(f"warnings while a guest {trouble}")
 

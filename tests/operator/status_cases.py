@@ -1,9 +1,13 @@
 """A command ends with 0, and `status` is OK, only if that is true.
 
 host1 to host3 are at home, and host4 and host5 are away."""
+import random
 import re
 from pathlib import Path
+from types import SimpleNamespace
 
+import honesty
+import mishaps
 from command import PARTLY, Command
 from observe import domains_on
 from scripts import SMALL, case, crash, create_on, create_with_xl, ended, fail_with, host_of, must
@@ -194,6 +198,40 @@ def a_stuck_drain_and_a_broken_rule_are_warnings(world):
     wait_for("it is broken", lambda: "breaks rule 1" in warnings_of(second), 200)
     must(world, first, f"migrate e-1 {first.name}")
     wait_for("both warnings end", lambda: not re.search("rule|stuck", warnings_of(first) + warnings_of(second)), 60)
+
+
+def verdicts_of_the_model(world):
+    """What it holds against the hosts as they are, and against hosts that never warn."""
+    def judge(warns):
+        failures = []
+        watched = SimpleNamespace(home=world.home, mishaps=world.mishaps, note=world.note,
+                                  lanes=[SimpleNamespace(env="e", state=SimpleNamespace(rules=True))],
+                                  fail=lambda who, text: failures.append(text))
+        return honesty.Watch(watched, warns), failures
+
+    judges = judge(honesty.warns), judge(lambda host: False)
+    for _ in range(max(honesty.PATIENCE.values()) // honesty.LOOK_EVERY + 4):
+        for watch, _ in judges:
+            watch.look()
+        clock.sleep(honesty.LOOK_EVERY)
+    return [" ".join(failures) for _, failures in judges]
+
+
+@case
+def the_model_notices_hosts_that_never_warn(world):
+    first, second, _ = world.home
+    must(world, first, "mode --domain observe")
+    create_on(world, first)
+    must(world, first, f"env rule e pin e-1 {first.name}")
+    must(world, first, f"migrate e-1 {second.name} --force")
+    real, silent = verdicts_of_the_model(world)
+    assert not real and "e-1 breaks a rule, and no host has warned" in silent, (real, silent)
+
+    cut = mishaps.PowerCut(world, random.Random(1), second)
+    world.mishaps.append(cut)
+    cut.cut_power()
+    real, silent = verdicts_of_the_model(world)
+    assert not real and "e-1 is down with its host, and no host has warned" in silent, (real, silent)
 
 
 # ---- rules hold ----
