@@ -229,9 +229,18 @@ def no_owner_gets_root_on_a_host():
     run("ip", "-n", h1.ns, "addr", "add", "192.0.2.1/24", "dev", "brdmz")
     do("env create dmz --bridge brdmz")
     assert "on the hosts' LAN" in fails(f"env grant dmz {grant}")
+    with open(h1.conf, "a") as f:
+        f.write('outside-bridge = "brdmz"\n')
+    h1.stop()
+    h1.start()
+    lab.wait_members(2)
+    do(f"env create front --guests 1 --head={h1.name} {SMALL}")
+    assert "front-head would be on the hosts' LAN" in fails(f"env grant front {grant}")
+
     run("ip", "-n", h1.ns, "addr", "flush", "dev", "brdmz")
-    do(f"env grant dmz {grant}")
-    for env in "usual", "dmz":
+    for env in "dmz", "front":
+        do(f"env grant {env} {grant}")
+    for env in "usual", "dmz", "front":
         do(f"env ungrant {env}")
 
 

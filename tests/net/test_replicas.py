@@ -2,6 +2,7 @@
 """Replicas and their restore points, with simulated pools. tests/disks/replica_cases.py has real ones."""
 import os
 import re
+import shutil
 
 from harness import main, part, test
 from lab import ROOT, Lab, call, wait_for
@@ -367,6 +368,27 @@ def a_source_without_a_pool_gives_way():
     assert points(vault)[0]["name"] == newest
     set_bandwidth(vault, 0)
     assert round_now(vault) and is_right()
+
+
+part("reinstalled", one_domain)
+
+
+@test
+def a_reinstalled_receiver_recovers_no_removed_guest():
+    violin(home, "guest create old --env shop --kernel vmlinuz --memory 64 --disk 1M --off")
+    wait_for("it has a point", lambda: round_now(vault, "--every 1h") and replica(vault, "old")["points"])
+    violin(home, "guest remove old --yes")
+    wait_for("the pool's notes know", lambda: round_now(vault) and points(vault, "old")[0]["removed_guest"])
+
+    vault.stop()
+    shutil.rmtree(vault.dir + "/state")
+    os.mkdir(vault.dir + "/state", 0o700)
+    violin(home, f"revoke {vault.name} --yes")
+    vault.violin("join", "--host", "anew", home.json("invite", "--operate")["token"])
+    vault.start()
+    wait_for("it has found the points", lambda: "were found" in violin(vault, "status"))
+    plan = vault.violin("env", "recover", "shop", "--check", "--force", check=False).stderr
+    assert "old is left out: it was removed" in plan and "the point of shop-1" in plan, plan
 
 
 part("abroad")
