@@ -1,10 +1,11 @@
 # Part of the Makefile: manual pages, installing, and the Debian packages.
 
 # The manual's pages by topic: one Markdown source each, which lowdown turns into violin-TOPIC(7).
-MANPAGES  := $(patsubst deploy/doc/%.md,$(BUILD)/man/violin-%.7,$(wildcard deploy/doc/*.md))
+MANPAGES  := $(patsubst %.md,$(BUILD)/man/violin-%.7,$(notdir $(wildcard deploy/doc/*.md deploy/reference/*.md)))
+vpath %.md deploy/doc deploy/reference
 .PHONY: man
 man: deps $(MANPAGES)
-$(MANPAGES): $(BUILD)/man/violin-%.7: deploy/doc/%.md deploy/doc/man.sh
+$(MANPAGES): $(BUILD)/man/violin-%.7: %.md deploy/doc/man.sh
 	@mkdir -p $(@D)
 	$(Q)deploy/doc/man.sh $< > $@.new && mv $@.new $@
 
@@ -49,6 +50,8 @@ install: $(BUILD)/violin $(BUILD)/rounds.so
 	install -d $(DESTDIR)$(PREFIX)/share/doc/violin/deploy/doc
 	install -m 644 deploy/status-page.png deploy/CHANGELOG.md $(DESTDIR)$(PREFIX)/share/doc/violin/deploy
 	install -m 644 deploy/doc/*.md $(DESTDIR)$(PREFIX)/share/doc/violin/deploy/doc
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/violin/deploy/reference deploy/reference/*.md
+	install -D -m 644 tests/bench/README.md $(DESTDIR)$(PREFIX)/share/doc/violin/tests/bench/README.md
 	@if command -v lowdown >/dev/null; then $(MAKE) $(MANPAGES) && install -d $(DESTDIR)$(PREFIX)/share/man/man7 && \
 	    install -m 644 $(MANPAGES) $(DESTDIR)$(PREFIX)/share/man/man7; else \
 	    echo 'lowdown is not installed: the pages of deploy/doc are installed as Markdown, not as manual pages'; fi

@@ -15,8 +15,9 @@ awk -v name="$name" '
     comment { comment = !/-->$/; next }
     !code { sub(/^##/, "#") }
     { print }' "$1" |
-    sed -z -E -e 's,\[[A-Z][^]]*\]\(([a-z-]+)\.md(#[^)]*)?\),**violin-\1**(7),g' \
-        -e 's,\[([^]]*)\]\(([a-z-]+)\.md(#[^)]*)?\),\1 (see **violin-\2**(7)),g' -e 's,\[([^]]*)\]\(\.[^)]*\),\1,g' |
+    sed -z -E -e 's,\]\(\.\./(doc|reference)/,](,g' \
+        -e 's,\[[A-Z][^]]*\]\(([a-z-]+)\.md(#[^)]*)?\),**violin-\1**(7),g' \
+        -e 's,\[([^]]*)\]\(([a-z-]+)\.md(#[^)]*)?\),\1 (see **violin-\2**(7)),g' -e 's,\[([^]]*)\]\([.#][^)]*\),\1,g' |
     lowdown -s -tman --parse-no-metadata -M "title=$name" -M section=7 -M source=violin -M volume=Violin |
     sed 's/\\fC/\\fB/g' | awk '
     /^\.TS/ { table = 1; print; next }

@@ -1,5 +1,6 @@
 /* The control socket's methods: name, function, required right and parameters.
- * deploy/doc/api.md describes them and the results; tests/net/test_rpc.py compares the names. */
+ * deploy/reference/api.md describes them and the results; tests/net/test_rpc.py compares the names.
+ */
 #include "peer/daemon/methods.h"
 
 #include "peer/daemon/answers/answers.h"

@@ -2,7 +2,7 @@
 """bench_adapt.py: unmodified programs on real Linux kernels, whose memory a real peer decides on.
 
 QUICK=1 measures less often. CASES= and SYSTEMS= choose some by their names, and V=1 shows the peer's decisions.
-deploy/doc/performance.md describes the cases. It fails if a job fails under Violin, and prints the other aims.
+tests/bench/README.md describes the cases. It fails if a job fails under Violin, and prints the other aims.
 """
 import contextlib
 import os

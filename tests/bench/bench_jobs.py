@@ -10,7 +10,7 @@ CASES="small"    only these
 SYSTEMS="violin" only these
 IMPATIENT=1      Violin has no `settle-time`, `cooldown`, `no-return` and `env-cooldown`, as the planner hasn't
 
-deploy/doc/performance.md has the method."""
+tests/bench/README.md has the method."""
 import concurrent.futures
 import json
 import os

@@ -19,7 +19,7 @@ from action_cases import (FILE, KIB, MNT, VOLUME, agents, answer_to, ask, conten
 
 MIB = 1 << 20
 IMAGES = "/media/images"
-MANUAL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../deploy/doc/storage.md")
+MANUAL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../deploy/doc/disks.md")
 
 
 def pool(host, overcommit=0):

@@ -2,11 +2,11 @@
 """run.py [FOLDER]: the rules of the house that a compiler doesn't check, over the tracked files of FOLDER (this repository).
 
 layout.py: who may include whom. source.py: what a C file may do. text.py: how long a document's paragraphs may be.
-releases.py: who may speak of releases."""
+releases.py: who may speak of releases. manual.py: the manual's size, and links."""
 import os, re, subprocess, sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import layout, releases, source, text
+import layout, manual, releases, source, text
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 found = []
@@ -44,13 +44,18 @@ def check_documents():
             say(d, 0, "no README.md")
     for path in tracked("*.md"):
         with open(path, encoding="utf-8") as f:
-            text.check(f.read(), lambda n, t, path=path: say(path, n, t))
+            document = f.read()
+        text.check(document, lambda n, t, path=path: say(path, n, t))
+        manual.check_links(path, document, lambda n, t, path=path: say(path, n, t))
+    manual.check_size(lambda n, t: say(manual.FOLDER, n, t))
 
 
-def check_releases():
+def check_all_files():
     for path in tracked(":!*/corpus/*"):
         with open(path, encoding="utf-8", errors="replace") as f:
-            releases.check(path, f.read(), lambda n, t, path=path: say(path, n, t))
+            content = f.read()
+        releases.check(path, content, lambda n, t, path=path: say(path, n, t))
+        manual.check_mentions(content, lambda n, t, path=path: say(path, n, t))
 
 
 def tracked(*patterns):
@@ -82,7 +87,7 @@ def main():
         if n > 25:
             say(f, 0, f"{n} C files; 25 at most: divide the folder")
     check_documents()
-    check_releases()
+    check_all_files()
     print("\n".join(found) if found else "lint: nothing found")
     return 1 if found else 0
 

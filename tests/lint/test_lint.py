@@ -4,7 +4,9 @@ import os, subprocess, sys, tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 EARLIER = "earlier"  # so that this file passes the rule
+MANUAL = "deploy/doc"  # likewise
 GOOD = {
+    f"{MANUAL}/disks.md": "# Disks\n\n## The host's LVM\n\n[Above](#the-hosts-lvm), and [the steps](../CHANGELOG.md).\n",
     "deploy/CHANGELOG.md": f"Hosts of an {EARLIER} release must stop.\n",
     "xen/disks/hold.h": "/* An earlier agent's hold lasts 0.5 s, and a later release may say more. */\n",
     "peer/base/err.h": "int vi_err(void);\n",
@@ -36,7 +38,12 @@ BROKEN = [
     ("a table cell over 30 words", "deploy/README.md", "| a | " + "word " * 31 + "|\n", "a table cell of 31 words; 30 at most"),
     ("a comment about releases", "xen/names.c", f"/* It is for an {EARLIER}\n * release. */\n", "names.c:1: `earlier"),
     ("a name about releases", "tests/net/test_x.py", f"def of_an_{EARLIER}_release():\n", "only the conversions and the changelog"),
-    ("a page about releases", "deploy/doc/x.md", "Hosts of " + "0.5 tell none.\n", "only the conversions and the changelog"),
+    ("a page about releases", f"{MANUAL}/x.md", "Hosts of " + "0.5 tell none.\n", "only the conversions and the changelog"),
+    ("a link to no file", "peer/README.md", "[a](gone.md)\n", "a dead link: gone.md"),
+    ("a link to no heading", "deploy/README.md", "[a](doc/disks.md#gone)\n", "a dead link: doc/disks.md#gone"),
+    ("a comment that names no page", "xen/names.c", f"/* See {MANUAL}/gone.md. */\n", "there is no page"),
+    ("a message that names no page", "xen/names.c", "/* See `man " + "violin-gone`. */\n", "there is no page"),
+    ("a manual that is too long", f"{MANUAL}/x.md", "word\n\n" * 50_000, "words; 50000 at most"),
     ("work left for nobody", "xen/names.c", "/* TO" + "DO */\n", "no work left for nobody"),
 ]
 

@@ -1,6 +1,6 @@
 """Reads the examples of a page of the manual, plays them, and compares their output.
 
-deploy/doc/contributing.md describes how an example is written."""
+peer/contributing.md describes how an example is written."""
 import dataclasses
 import difflib
 import os
@@ -19,6 +19,7 @@ UPDATE_PATIENCE = 5  # for output that is expected to differ
 PIECE = re.compile(r"^(?:<!-- (?P<mark>needs|varies|tested by): (?P<what>.*) -->\n)?"
                    r"```(?P<language>\w*)\n(?P<shown>(?s:.*?))^```$"
                    r"|^<!-- (?P<hidden>prepare|await)\n(?P<lines>(?s:.*?))^-->$", re.M)
+LAB = re.compile(r"^<!-- lab: (.*) -->$", re.M)
 COMMAND = re.compile(r"^(\w+)[#$] ((?:.*\\\n)*.*)\n((?:(?!\w+[#$] ).*\n)*)", re.M)
 # These change nothing, so they are repeated until the hosts have reached the state that the page shows.
 LOOKS = re.compile(r"(violin|violin -H \w+|ssh \S+) (status|members|guests|explain|todo|plan|history|events|doctor|show"
@@ -141,14 +142,20 @@ def complaint(page: pathlib.Path, text: str, example: Example, status: int, outp
     return "\n".join([f"{page.name}:{line}: `{example.command}` exits with {status}", *difference])
 
 
-def play(page: pathlib.Path, shell: Shell) -> None:
+def of_lab(text: str, lab: int) -> list[Example]:
+    """The examples between that `lab:` comment and the next. A page without such a comment is one lab."""
+    starts = [0, *(comment.start() for comment in list(LAB.finditer(text))[1:]), len(text)]
+    return [example for example in read(text) if starts[lab] <= example.span[0] < starts[lab + 1]]
+
+
+def play(page: pathlib.Path, shell: Shell, lab: int = 0) -> None:
     """Fails at the first example that differs. With UPDATE=1 it writes the real output into the page instead."""
     text = page.read_text()
     ids: dict[str, str] = {}
     updates = []
 
     try:
-        for example in read(text):
+        for example in of_lab(text, lab):
             status, output = attempt(example, shell, ids)
             if not example.holds(status, output):
                 may_update = UPDATE and example.shown is not None

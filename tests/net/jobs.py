@@ -1,4 +1,4 @@
-"""Holds a job of a guest up, and plays second jobs against it as the table in deploy/doc/operations.md says."""
+"""Holds a job of a guest up, and plays second jobs against it as the table in peer/daemon/operations/rules.md says."""
 import contextlib
 import itertools
 import json
@@ -15,7 +15,7 @@ from replicas import disk_file
 
 MIB = 1 << 20
 ROWS = re.findall(r"^\| (\d+ )?`([a-z.]+)` \|((?: [-WRwrPE] \|)+)$",
-                  Path(ROOT, "deploy/doc/operations.md").read_text(), re.M)
+                  Path(ROOT, "peer/daemon/operations/rules.md").read_text(), re.M)
 LASTING = [name for number, name, _ in ROWS if number]
 TABLE = {name: dict(zip(LASTING, signs.replace("|", "").split())) for _, name, signs in ROWS}
 

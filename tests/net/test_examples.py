@@ -1,13 +1,10 @@
 #!/usr/bin/env python3
 """The manual's examples run on simulated hosts, and print what their pages show. Each page is a test of its name."""
-import re
-
 import examples
 from example_site import Site
 from harness import main, part, test
 
-LAB = re.compile(r"^<!-- lab: (.*) -->$", re.M)
-PAGES = [page for page in sorted(examples.MANUAL.glob("*.md")) if LAB.search(page.read_text())]
+PAGES = [page for page in sorted(examples.MANUAL.glob("*.md")) if examples.LAB.search(page.read_text())]
 
 
 @test
@@ -27,6 +24,13 @@ def comparison():
 
 
 @test
+def each_example_has_one_lab():
+    """that of the comment above it"""
+    text = "".join(f"<!-- lab: hosts={n} -->\n```console\nhost{n}# violin status\n```\n" for n in (1, 2, 3))
+    assert [[e.host for e in examples.of_lab(text, lab)] for lab in range(3)] == [["host1"], ["host2"], ["host3"]]
+
+
+@test
 def nothing_is_left_out():
     """on a page with a lab, each example runs or says why it can't"""
     assert PAGES
@@ -38,12 +42,13 @@ def add(pages):
     for page in pages:
         def play(page=page):
             """its examples print what it shows"""
-            site = Site(LAB.search(page.read_text())[1])
-            try:
-                site.open()
-                examples.play(page, site.shell)
-            finally:
-                site.lab.close()
+            for lab, words in enumerate(examples.LAB.findall(page.read_text())):
+                site = Site(words)
+                try:
+                    site.open()
+                    examples.play(page, site.shell, lab)
+                finally:
+                    site.lab.close()
         play.__name__ = page.stem
         test(play)
 

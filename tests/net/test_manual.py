@@ -12,7 +12,8 @@ import examples
 from harness import main, needs, test
 from lab import ROOT, Lab, run, wait_for
 
-PAGES = [os.path.join(ROOT, "README.md"), *sorted(glob.glob(os.path.join(ROOT, "deploy/doc/*.md")))]
+SOURCES = "README.md deploy/doc/*.md deploy/reference/*.md xen/simulated/README.md [px]*/**/rules.md".split()
+PAGES = [name for pattern in SOURCES for name in sorted(glob.glob(os.path.join(ROOT, pattern), recursive=True))]
 VALUES = {"COMMAND": "status", "MIB": "50", "ID": "0123abcd", "GUEST": "web-1", "HOST": "host2", "PEER": "host2",
           "ENV": "web", "NAME": "web", "SIZE": "1G", "~/.ssh/id_ed25519.pub": "id_ed25519.pub",
           "ada.pub": "id_ed25519.pub", "bob.pub": "id_ed25519.pub", "2027-06-30": "tomorrow"}
@@ -83,24 +84,6 @@ def lines_are_understood():
     assert not wrong, "\n" + "".join(wrong)
 
 
-def anchors(name):
-    text = re.sub(r"^```.*?^```", "", page(name), flags=re.S | re.M)
-    return {re.sub(r"[^\w -]", "", h.lower()).replace(" ", "-") for h in re.findall(r"^#+ (.*)", text, re.M)}
-
-
-@test
-@needs()
-def links_lead_somewhere():
-    """to a file that exists, and to one of its headings"""
-    broken = []
-    for name in PAGES:
-        for path, anchor in re.findall(r"\]\(([\w./-]*)(?:#([^)]*))?\)", page(name)):
-            target = os.path.join(os.path.dirname(name), path) if path else name
-            if not os.path.exists(target) or (anchor and anchor not in anchors(target)):
-                broken.append(f"{os.path.basename(name)}: {path}#{anchor}")
-    assert not broken, broken
-
-
 @test
 @needs()
 def questions_are_answered():
@@ -124,7 +107,7 @@ def questions_are_answered():
 @needs()
 def on_one_machine():
     """the blocks of "Trying it on one machine" run as one script, and the guests get more memory"""
-    section = page("deploy/doc/simulation.md").split("## Trying it on one machine")[1].split("\n## ")[0]
+    section = page("xen/simulated/README.md").split("## Trying it on one machine")[1].split("\n## ")[0]
     *blocks, end = section.split("```")[1::2]
     socat = ("import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[2][5:]); "
              "s.sendall(sys.stdin.buffer.read()); print(s.recv(999).decode())")

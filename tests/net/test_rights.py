@@ -107,7 +107,7 @@ def the_recipe_for_logging_in():
     lab.guest(h1, "web-1", "10.9.0.11", h1.json("env", "create", "web")["bridge"], memory=64, used=32)
     lab.namespaces.append(login := lab.prefix + "login")
     run("ip", "netns", "add", login)  # from inside the host's namespace, it would end with the command
-    with open(os.path.join(ROOT, "deploy/doc/cloud.md")) as f:
+    with open(os.path.join(ROOT, "deploy/doc/networks.md")) as f:
         recipe = f.read().split("## Logging in")[1].split("```")[1].replace("ip netns add login && ", "")
     for line in recipe.replace("login", login).splitlines():
         if line.startswith("violin"):

@@ -101,7 +101,7 @@ def documented():
         return {n.rstrip("?") for n in re.findall(r"`([a-z_]+\??)`", text)}
 
     found = {}
-    with open(os.path.join(ROOT, "deploy", "doc", "api.md")) as f:
+    with open(os.path.join(ROOT, "deploy", "reference", "api.md")) as f:
         sections = re.split(r"^##+ ", f.read(), flags=re.M)
     for title, _, text in (s.partition("\n") for s in sections):
         methods = re.findall(r"[a-z]+(?:\.[a-z]+)*", re.sub(r"\(.*?\)|;", " ", title))

@@ -330,7 +330,7 @@ def metrics_are_described():
             return set(re.findall(r"\bviolin_[a-z_]+", f.read()))
 
     there = set(re.findall(r"^# TYPE (\w+)", get("metrics"), re.M))
-    assert named("doc", "web.md") == there, named("doc", "web.md") ^ there
+    assert named("doc", "monitoring.md") == there, named("doc", "monitoring.md") ^ there
     assert named("examples", "monitoring", "violin.rules.yml") <= there
     with open(os.path.join(ROOT, "deploy", "examples", "monitoring", "dashboard.json")) as f:
         queries = [t["expr"] for p in json.load(f)["panels"] for t in p["targets"]]

@@ -1,4 +1,4 @@
-"""adapt_mpi.py: an experiment like the paper's, with a real MPI program. deploy/doc/performance.md has the method.
+"""adapt_mpi.py: an experiment like the paper's, with a real MPI program. tests/bench/README.md has the method.
 
 JOB_SECONDS=60 makes the jobs shorter, to try the lab. Such jobs end before a migration can pay off."""
 import os

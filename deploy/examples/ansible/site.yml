@@ -1,5 +1,5 @@
 # Makes the inventory's hosts a domain of Violin, with the files in environments/ and guests/.
-# See violin-automation(7).
+# See violin-scripts(7).
 #
 #   ansible-playbook -i inventory.ini site.yml [--check]
 - name: Run a site from its files

@@ -62,7 +62,7 @@ const struct manual_section manual_after[] = {
      "more with `xl mem-set` before you reboot it."},
     {"Guests made from images",
      "`violin env create --guests` and `violin env apply` boot guests from an image. A stock cloud "
-     "image needs nothing: see violin-cloud(7). Any other image's own init must do this:\n"
+     "image needs nothing: see violin-clusters(7). Any other image's own init must do this:\n"
      "Root file system\tMount it read-only, with a tmpfs for what is written, if "
      "`violin.root=tmpfs` is on the kernel's command line.\n"
      "Network\tGive eth0 the address of `violin.address`, and at a head eth1 what the network "

@@ -84,7 +84,7 @@ static const struct advice all[] = {
      "One of the two copies is damaged. The guest reads wrong data now, or would after a failover "
      "or a migration.",
      "Find out which host's storage is at fault, and use `violin disk verify DISK --repair "
-     "primary` or `--repair standby`. See violin-verifying(7).",
+     "primary` or `--repair standby`. See violin-protection(7).",
      NULL},
     {"shortage", false, "Guests get less than they need, so they run slowly or out of memory.",
      "Do what the warning says. `violin explain GUEST` shows why the guest stays, and why each "
@@ -144,7 +144,7 @@ static const struct advice all[] = {
      "guest sends so much.",
      NULL},
     {"datapath", false, "Guests' traffic with other hosts is slower than it could be.",
-     "Do what the warning says; `man violin-slow-guests` has more.", NULL},
+     "Do what the warning says; `man violin-troubleshooting` has more.", NULL},
     {"drain", false, "The guests that are left would stop with the host.",
      "`violin drain` says for each why it is still here.", NULL},
     {"placement", false, "Guests may migrate back and forth.",
@@ -152,7 +152,8 @@ static const struct advice all[] = {
     {"mode", false, "Some hosts resize and migrate guests, and others don't.",
      "`violin mode --domain MODE` gives all hosts the same one.", NULL},
     {"sleep", false, "Guests may lack room, or the domain uses more energy than it needs.",
-     "Switch a host that did not wake on by hand. `man violin-sleep` says what to check.", NULL},
+     "Switch a host that did not wake on by hand. `man violin-balancing` says what to check.",
+     NULL},
     {"image", false, "Guests that need an image may not come here.",
      "`violin image list` shows what this host has; check the disk of a host that gives wrong "
      "images. The warning ends ten minutes after the last case.",

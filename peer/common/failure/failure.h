@@ -9,7 +9,7 @@
 #define VI_REASON_TEXT    32
 #define VI_FAILURE_PACKED (VI_SENTENCE + VI_REASON_TEXT)
 
-/* Their names are stable, and deploy/doc/api.md lists them. */
+/* Their names are stable, and deploy/reference/api.md lists them. */
 enum vi_reason {
     VI_BY_CODE, /* the code says all that a program can use */
     VI_GUEST_NOT_HERE,

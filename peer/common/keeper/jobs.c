@@ -1,4 +1,5 @@
-/* The conflict table. Tests compare it with deploy/doc/operations.md, and that with real peers. */
+/* The conflict table. Tests compare it with peer/daemon/operations/rules.md, and that with real
+ * peers. */
 #include "peer/common/keeper/jobs.h"
 
 #include "peer/base/array.h"

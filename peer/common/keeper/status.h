@@ -6,7 +6,7 @@
 #include "peer/base/clock.h"
 #include "xen/hypervisor.h"
 
-/* The numbers of both enums are sent to other hosts. deploy/doc/api.md has their meanings. */
+/* The numbers of both enums are sent to other hosts. deploy/reference/api.md has their meanings. */
 enum guest_state {
     STATUS_UNKNOWN,
     STATUS_ABSENT,

@@ -63,7 +63,7 @@ void op_wake(struct operation *o, const struct operation_answer *a)
         op_done(o);
     else
         op_fail(o, VI_ETIMEDOUT,
-                "%s did not wake: switch it on by hand, and see `man violin-sleep`",
+                "%s did not wake: switch it on by hand, and see `man violin-balancing`",
                 op_text(a->is, "host"));
 }
 

@@ -2,7 +2,7 @@
  *
  * It consists of calls of the control socket's methods, so that it can act on any member. Whoever
  * runs it makes the call `next` when that is due, and passes the answer to operation_answered().
- * deploy/doc/operations.md lists the kinds. */
+ * peer/daemon/operations/rules.md lists the kinds. */
 #ifndef PEER_OPERATION_OPERATION_H
 #define PEER_OPERATION_OPERATION_H
 

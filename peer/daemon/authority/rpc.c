@@ -1,4 +1,4 @@
-/* The control socket's methods about keys. deploy/doc/api.md has their fields. */
+/* The control socket's methods about keys. deploy/reference/api.md has their fields. */
 #include "peer/daemon/authority/internal.h"
 
 #include <sodium.h>

@@ -1,5 +1,5 @@
 /* `violin disk list`, and what the other commands show of a disk: its state in words, and its
- * guest. The methods are described in deploy/doc/api.md. */
+ * guest. The methods are described in deploy/reference/api.md. */
 #include "peer/daemon/disks/internal.h"
 
 #include <stdio.h>

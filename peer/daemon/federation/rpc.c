@@ -1,4 +1,4 @@
-/* The control socket's methods about other domains. deploy/doc/api.md has their fields. */
+/* The control socket's methods about other domains. deploy/reference/api.md has their fields. */
 #include "peer/daemon/federation/internal.h"
 
 #include <stdio.h>

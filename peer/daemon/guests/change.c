@@ -1,5 +1,5 @@
 /* The steps that all commands share which change a guest: the record first, then the domain, and
- * the standby last. deploy/doc/architecture.md says what a crash between them leaves. */
+ * the standby last. peer/architecture.md says what a crash between them leaves. */
 #include "peer/daemon/guests/internal.h"
 
 #define STANDBY_MOST (20 * VI_SEC)

@@ -1,4 +1,4 @@
-/* The commands of `violin image`. deploy/doc/api.md describes the methods. */
+/* The commands of `violin image`. deploy/reference/api.md describes the methods. */
 #include "peer/daemon/images/internal.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Runs the operations that were ordered on this host (peer/common/operation/), and lets every
- * member list, await and cancel them. deploy/doc/operations.md has the rules. */
+ * member list, await and cancel them. peer/daemon/operations/rules.md has the rules. */
 #ifndef PEER_OPERATIONS_OPERATIONS_H
 #define PEER_OPERATIONS_OPERATIONS_H
 

@@ -1,5 +1,5 @@
 /* Any command on any host: finds guests and disks, has other members carry out calls of the control
- * socket, and keeps the mode of the whole domain. deploy/doc/anywhere.md has the rules. */
+ * socket, and keeps the mode of the whole domain. deploy/doc/security.md has the rules. */
 #ifndef PEER_REMOTE_REMOTE_H
 #define PEER_REMOTE_REMOTE_H
 

@@ -72,7 +72,7 @@ bool limits_foresee(const struct daemon *d, const struct replication *r, char *o
     if (all.volumes > volumes)
         snprintf(out + len, cap - (size_t)len,
                  "so this host needs %llu further volumes, and LVM's metadata area takes about "
-                 "%llu. Rounds fail from then on: keep fewer points, or see `man violin-pool` for "
+                 "%llu. Rounds fail from then on: keep fewer points, or see `man violin-disks` for "
                  "a larger area",
                  (unsigned long long)all.volumes, (unsigned long long)volumes);
     else if (d->replicas->n_points + all.points > POINTS_MAX)

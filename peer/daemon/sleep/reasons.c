@@ -1,5 +1,5 @@
 /* All reasons why this host must stay awake. Whatever other hosts may need of it without warning
- * belongs here, and into the list in deploy/doc/sleep.md. */
+ * belongs here, and into the list in deploy/doc/balancing.md. */
 #include "peer/daemon/sleep/internal.h"
 
 #include <string.h>

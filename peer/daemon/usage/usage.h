@@ -1,5 +1,5 @@
 /* Counts what each environment uses on this host, and adds that up over all hosts.
- * deploy/doc/usage.md says what counts. */
+ * deploy/doc/grants.md says what counts. */
 #ifndef PEER_USAGE_USAGE_H
 #define PEER_USAGE_USAGE_H
 

@@ -105,7 +105,7 @@ int pool_refuse_point(const struct pool_budget *b, char *why, size_t cap)
         return vi_fail(
             VI_EFULL, why, cap,
             "the metadata area of the receiver's group %.*s takes no further point: keep "
-            "fewer points, or see `man violin-pool` for a larger area",
+            "fewer points, or see `man violin-disks` for a larger area",
             group_length(b), b->name);
     if (percent(b->metadata_used, b->metadata_size) >= WARN_PERCENT)
         return vi_fail(
@@ -142,7 +142,7 @@ static bool warn_of_area(const struct pool_budget *b, char *out, size_t cap)
 {
     return vi_fail(true, out, cap,
                    "the metadata area of the group %.*s is %u %% full, and limits its volumes: "
-                   "remove snapshots or disks, or see `man violin-pool` for a larger area",
+                   "remove snapshots or disks, or see `man violin-disks` for a larger area",
                    group_length(b), b->name, percent(b->group.area_used, b->group.area_size));
 }
 

@@ -467,7 +467,7 @@ const struct cli_command cli_env_create_commands[] = {
          "it, even after a reboot, only from the primary copy.\n"
          "Cloud images\tThe image becomes xvda. The last disk is the guest's own seed, from which "
          "cloud-init takes its name, address, keys, user data and violin-report. These are two of "
-         "the 4 disks. The hosts need `qemu-img`. See violin-cloud(7).\n"
+         "the 4 disks. The hosts need `qemu-img`. See violin-clusters(7).\n"
          "Head\tA guest called NAME-head. Its second network interface is in the bridge that "
          "`outside-bridge` names in its host's configuration, and it stays in its domain. If no "
          "host has such a bridge, nothing is made.\n"

@@ -286,17 +286,18 @@ const struct cli_command cli_env_commands[] = {
     {.name = "env attach",
      .args = "ENV INTERFACE",
      .what = "Connect an environment to a LAN of this host.",
-     .text = "Puts a network interface of this host, which must have no address of its own, into "
-             "the environment's bridge.\n"
-             "Each LAN can be attached only once to an environment. The host listens for three "
-             "seconds, and without `--spare` refuses if another host has attached the same LAN. If "
-             "that shows only "
-             "later, the younger attachment leaves the bridge until the other is gone.\n"
-             "For an environment that is an existing bridge, INTERFACE is this host's bridge for "
-             "it, if that has another name.\n"
-             "A host is not in its environments, and answers nothing there, even if the bridge has "
-             "an address. `man violin-cloud` shows how to log in from a host without opening it to "
-             "the guests.",
+     .text =
+         "Puts a network interface of this host, which must have no address of its own, into "
+         "the environment's bridge.\n"
+         "Each LAN can be attached only once to an environment. The host listens for three "
+         "seconds, and without `--spare` refuses if another host has attached the same LAN. If "
+         "that shows only "
+         "later, the younger attachment leaves the bridge until the other is gone.\n"
+         "For an environment that is an existing bridge, INTERFACE is this host's bridge for "
+         "it, if that has another name.\n"
+         "A host is not in its environments, and answers nothing there, even if the bridge has "
+         "an address. `man violin-networks` shows how to log in from a host without opening it to "
+         "the guests.",
      .options = attach_options,
      .ask = do_attach},
     {.name = "env detach",

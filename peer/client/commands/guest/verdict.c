@@ -7,7 +7,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/text.h"
 
-/* From here on a figure holds a guest back. deploy/doc/slow-guests.md names them. */
+/* From here on a figure holds a guest back. deploy/doc/troubleshooting.md names them. */
 #define STALL_PCT     2
 #define REREAD_KIB_S  256
 #define HELD_PCT      5

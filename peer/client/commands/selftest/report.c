@@ -130,5 +130,5 @@ int selftest_conclude(struct selftest *t, bool passed)
         return CLI_OK;
     if (selftest_signal)
         return cli_fail_with(VI_ECANCELED, "the self-test was interrupted");
-    return cli_fail_with(VI_ESTATE, "the self-test has failed: see `man violin-selftest`");
+    return cli_fail_with(VI_ESTATE, "the self-test has failed: see `man violin-installing`");
 }

@@ -1,4 +1,4 @@
-/* The methods of `violin disk verify`. deploy/doc/api.md describes them. */
+/* The methods of `violin disk verify`. deploy/reference/api.md describes them. */
 #include "peer/daemon/disks/verify/internal.h"
 
 #include <inttypes.h>

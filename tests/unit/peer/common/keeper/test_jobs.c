@@ -29,13 +29,13 @@ static char sign_of(enum job_kind first, enum job_kind second)
     return (other_disk == same_disk ? "-EWR" : "??wr")[same_disk];
 }
 
-static void test_the_manual_has_every_pair(void **state)
+static void test_the_rules_have_every_pair(void **state)
 {
-    char manual[1 << 16] = "";
-    FILE *f = fopen("deploy/doc/operations.md", "re");
+    char rules[1 << 16] = "";
+    FILE *f = fopen("peer/daemon/operations/rules.md", "re");
     (void)state;
     assert_non_null(f);
-    assert_in_range(fread(manual, 1, sizeof manual - 1, f), 1, sizeof manual - 2);
+    assert_in_range(fread(rules, 1, sizeof rules - 1, f), 1, sizeof rules - 2);
     fclose(f);
 
     for (enum job_kind second = 0; second < JOB_KINDS; second++) {
@@ -48,8 +48,8 @@ static void test_the_manual_has_every_pair(void **state)
         for (enum job_kind first = 0; first < JOB_LASTING_KINDS; first++)
             vi_text_add(row, sizeof row, " %c |", sign_of(first, second));
         vi_text_add(row, sizeof row, "\n");
-        if (!strstr(manual, row))
-            fail_msg("the manual lacks this row:%s", row);
+        if (!strstr(rules, row))
+            fail_msg("rules.md lacks this row:%s", row);
     }
 }
 
@@ -92,7 +92,7 @@ static void test_documented_errors(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_manual_has_every_pair),
+        cmocka_unit_test(test_the_rules_have_every_pair),
         cmocka_unit_test(test_other_guests_and_disks_are_free),
         cmocka_unit_test(test_no_stop_waits),
         cmocka_unit_test(test_no_job_takes_a_guests_turn_to_move),
