@@ -26,6 +26,13 @@ static inline vi_time vi_rest(vi_time took, int parts, vi_time least, vi_time mo
     return rest > least ? rest : least;
 }
 
+/* The pause between two looks at work that has been awaited for `waited`. Short work is seen to end
+ * at once, and long work costs one look in `most`. */
+static inline vi_time vi_poll_rest(vi_time waited, vi_time most)
+{
+    return vi_rest(waited / 2, 1, 10 * VI_MSEC, most);
+}
+
 /* The wait after one more failure: `first` if there was none, else twice the last, up to `most`. */
 static inline vi_time vi_backoff_next(vi_time last, vi_time first, vi_time most)
 {

@@ -266,6 +266,7 @@ static void list_changes(struct daemon *d, const struct hv_guest *now, unsigned 
 static void guests_listed(struct daemon *d)
 {
     keeper_listed(d->keeper);
+    provision_list_came(provision_core(d), daemon_now());
     envs_count_guests(d);
     envs_measure_unmanaged(d);
     ethernet_guests(d);

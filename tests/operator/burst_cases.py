@@ -37,6 +37,21 @@ def all_succeed(world, commands):
     assert not failed, f"{len(failed)} have failed, first {failed[0]}"
 
 
+def seconds_for(world, host, words):
+    began = clock.monotonic()
+    must(world, host, words)
+    return clock.monotonic() - began
+
+
+def apply_words(world, env, names, memory=64):
+    """The kernel is given by its path, so each file takes two calls."""
+    files = [Path(world.lab.dir, f"{name}.cfg") for name in names]
+    for file in files:
+        file.write_text(f"name = '{file.stem}'\ntype = 'pvh'\nkernel = '{world.lab.dir}/vmlinuz'\n"
+                        f"memory = {memory}\nvif = ['bridge={env}']\n")
+    return "guest apply " + " ".join(map(str, files))
+
+
 def notes_on(host):
     return {operation["kind"]: operation.get("note") for operation in call(host.socket, "operation.list", {})
             if operation["state"] == "running"}
@@ -68,6 +83,44 @@ def parallel_creations_leave_no_disk_over(world):
     running = [len(running_on(each)) for each in world.home]
     assert sum(running) == count and running[0] < count, running
     wait_for("each guest has one disk, and there is no other", lambda: len(disks_of(world)) == count)
+
+
+@case
+def starts_wait_for_no_timer(world):
+    """The times are virtual, and a datagram takes up to 2 ms."""
+    host = world.home[0]
+    equip(world, 64, 64, 64)
+    must(world, host, f"env create e --guests 3 {SMALL}")
+    must(world, host, "env stop e")
+    took = {"env start": seconds_for(world, host, "env start e"),
+            "env create": seconds_for(world, host, f"env create f --guests 3 {SMALL}"),
+            "one file": seconds_for(world, host, apply_words(world, "e", ["single"])),
+            "30 files": seconds_for(world, host, apply_words(world, "e", [f"g{n}" for n in range(30)]))}
+    must(world, host, "guest stop single")
+    took["guest start"] = seconds_for(world, host, "guest start single")
+
+    world.log("case", took)
+    assert took.pop("30 files") <= 3 * took["one file"] and max(took.values()) < 0.75, took
+    assert len(running_on(host)) >= 31
+
+
+@case
+def guests_that_start_together_do_not_count_on_the_same_memory(world):
+    host = world.home[0]
+    equip(world, 64, 64, 64)
+    must(world, host, "env create e")
+    must(world, host, apply_words(world, "e", [f"g{n}" for n in range(20)], memory=30000))
+    assert sum(len(running_on(each)) for each in world.home) == 20
+
+
+@case
+def files_of_a_higher_priority_start_first(world):
+    host = world.home[0]
+    must(world, host, "env create low")
+    must(world, host, "env create high --priority 90")
+    words = apply_words(world, "low", ["late"]) + " " + apply_words(world, "high", ["early"]).split()[-1]
+    said = must(world, host, words).output.splitlines()
+    assert said[-2:] == ["early runs", "late runs"], said
 
 
 @case

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
 #include "peer/base/file.h"
@@ -376,8 +377,18 @@ int cli_receive(struct cli_client *c, msgpack_object *result)
 int cli_exchange(struct cli_client *c, const char *method, const struct cli_param *params,
                  msgpack_object *result)
 {
+    if (c->sent) {
+        VI_ASSERT(!strcmp(method, c->sent));
+        c->sent = NULL;
+        return cli_receive(c, result);
+    }
+
     int err = cli_send(c, method, params);
-    return err ? err : cli_receive(c, result);
+    if (err)
+        return err;
+
+    c->sent = c->ahead && strstr(c->ahead, method) ? method : NULL;
+    return c->sent ? CLI_SENT : cli_receive(c, result);
 }
 
 int cli_try(struct cli_client *c, const char *method, const struct cli_param *params,

@@ -8,6 +8,7 @@
 
 #define CLI_STOPPED    (-1)       /* no exit status: stop_fd became readable during a wait */
 #define CLI_EXISTS     (-2)       /* no exit status: what should be made exists already */
+#define CLI_SENT       (-3)       /* no exit status: see `ahead` */
 #define CLI_ANSWER_MAX (8u << 20) /* bytes; larger answers are refused */
 
 /* Where the peer that should answer keeps its files. */
@@ -55,7 +56,11 @@ struct cli_client {
     bool is_cut_off;                /* the connection has ended during the latest call */
     double deadline;                /* of `--timeout`, by cli_seconds_now(); 0: there is none */
     bool knows_change, has_changed; /* see changed.h */
-    const struct cli_param *login;  /* for an owner: each connection begins with `owner.login` */
+    /* A call of one of these methods is only sent, and returns CLI_SENT. Making it again gets its
+     * answer. So one command can have work under way on several connections. */
+    const char *ahead;             /* their names, with blanks between them; may be NULL */
+    const char *sent;              /* the method of that call; NULL: there is none */
+    const struct cli_param *login; /* for an owner: each connection begins with `owner.login` */
 };
 
 /* Connects with the first call, so that a wrong argument is found without a peer. */

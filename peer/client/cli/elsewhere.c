@@ -70,6 +70,7 @@ static int have_peer_retry(struct cli_client *c, const char *method, const struc
                            msgpack_object *result)
 {
     c->code = 0;
+    c->ahead = NULL; /* or each answer would be taken for the first */
     int err = cli_call_plain(c, "retry", NULL, result);
     return err ? err : cli_call_plain(c, method, params, result);
 }

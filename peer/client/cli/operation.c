@@ -54,21 +54,32 @@ static int call_quietly(struct cli_client *c, const char *method, const struct c
     return err;
 }
 
+static int get_id(struct cli_client *c)
+{
+    msgpack_object r;
+
+    c->operation[0] = '\0';
+    int err = call_quietly(c, "operation.id", NULL, &r);
+    if (!err)
+        cli_get_text(&r, "operation", c->operation, sizeof c->operation);
+    return err;
+}
+
 /* With an id that is known beforehand, the call can be repeated after a restart of the peer. */
 int cli_begin(struct cli_client *c, const char *method, const struct cli_param *params,
               msgpack_object *result)
 {
-    c->operation[0] = '\0';
-    int err = call_quietly(c, "operation.id", NULL, result);
+    bool has_id = c->sent && !strcmp(c->sent, "operation.start");
+    int err = has_id ? 0 : get_id(c);
     if (err)
         return c->quiet ? err : cli_ended(c, err);
 
-    cli_get_text(result, "operation", c->operation, sizeof c->operation);
     err = cli_call(c, "operation.start",
                    CLI_PARAMS(P_TEXT("method", method), P_MAP("params", params),
                               P_FLAG("disks", c->with_disks), P_TEXT("id", c->operation)),
                    result);
-    c->operation[0] = '\0';
+    if (err != CLI_SENT)
+        c->operation[0] = '\0';
     if (!err)
         cli_get_text(result, "operation", c->operation, sizeof c->operation);
     return err;

@@ -52,6 +52,7 @@ static bool try_to_connect(struct cli_client *c, bool needs_hosts, bool used_oth
     msgpack_object r;
 
     cli_disconnect(c);
+    c->ahead = NULL;
     if (cli_exchange(c, c->login ? "operation.wait" : "operation.id", NULL, &r) == CLI_NO_PEER)
         return false;
     if (!needs_hosts)

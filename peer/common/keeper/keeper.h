@@ -152,6 +152,7 @@ struct kept_guest {
     vi_time busy_since;
     bool unsaved, owner_unsaved; /* the store is behind, and the tick tries again */
     bool busy, wiped;
+    bool unpaused; /* and no list has come since */
     bool ordered;  /* an operator waits for this start of a migrated guest */
     bool was_off;  /* before that order, it wasn't waiting to be started anyway */
     bool vouched;  /* for this start, an operator says that no silent host uses its shared disks */
@@ -252,6 +253,8 @@ void keeper_look_at_crashes(struct keeper *k, vi_time now, struct kept_guest *g)
 void keeper_tick(struct keeper *k, vi_time now, vi_time wall);
 /* The hypervisor has given a new list. */
 void keeper_listed(struct keeper *k);
+/* The other hosts have answered what keeper_hooks.elsewhere has asked about this guest. */
+void keeper_answered(struct keeper *k, const struct vi_id *guest);
 vi_time keeper_deadline(const struct keeper *k);
 /* Returns the oldest effect that wasn't taken yet, or NULL. It is valid until the next call. */
 const struct keeper_effect *keeper_effect(struct keeper *k);

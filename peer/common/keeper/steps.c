@@ -501,6 +501,15 @@ static bool is_quiet(const struct keeper *k, const struct kept_guest *g)
     return !g->busy && g->is.want < WANT_KILL && !(g->starting && keeper_means_to_run(k, g));
 }
 
+/* The rest after an operation is for a guest that doesn't stay up. One that runs needs none. */
+static void look_at_unpaused(struct step *s)
+{
+    keeper_view(s->k, &s->g->is.uuid, &s->view);
+    s->g->unpaused = !s->view.known;
+    if (s->view.known && s->view.running && s->g->starting)
+        s->g->again = s->now;
+}
+
 void keeper_tick(struct keeper *k, vi_time now, vi_time wall)
 {
     struct step s = {.k = k, .now = now, .wall = wall};
@@ -516,6 +525,8 @@ void keeper_tick(struct keeper *k, vi_time now, vi_time wall)
 
         if (s.g->unsaved && !k->working)
             (void)keeper_write(k, s.g);
+        if (s.g->unpaused)
+            look_at_unpaused(&s);
         if (!s.g->busy && now >= s.g->again) {
             keeper_view(k, &s.g->is.uuid, &s.view);
             step(&s);
@@ -536,6 +547,14 @@ void keeper_listed(struct keeper *k)
 {
     if (k->working)
         k->due = 0;
+}
+
+void keeper_answered(struct keeper *k, const struct vi_id *guest)
+{
+    struct kept_guest *g = keeper_find(k, guest);
+
+    if (g && g->reason == REASON_ASKING_HOSTS)
+        g->again = k->due = 0;
 }
 
 vi_time keeper_deadline(const struct keeper *k)
@@ -589,6 +608,8 @@ void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum 
     } else if (op == KEEPER_OP_CREATE) {
         g->again = now;
         keeper_fault(k, "envmake.guest.made");
+    } else if (op == KEEPER_OP_RUN) {
+        g->unpaused = true;
     } else if (op == KEEPER_OP_WIPE) {
         g->wiped = true;
         g->again = now;

@@ -41,8 +41,10 @@ static void on_job(struct operation *o, const struct operation_answer *a)
     if (vi_field_flag(a->is, "over") && vi_has_field(a->is, "note"))
         vi_field_text(a->is, "note", o->note, sizeof o->note);
 
-    if (!vi_field_flag(a->is, "over"))
-        op_again(o, waits && *op_text(a->is, "why") ? WAITING_EVERY : OP_SOON);
+    if (waits && *op_text(a->is, "why"))
+        op_again(o, WAITING_EVERY);
+    else if (!vi_field_flag(a->is, "over"))
+        op_soon(o);
     else if (vi_field_flag(a->is, "failed") && o->interruptions &&
              vi_has_field(a->is, "surplus_id"))
         op_abandon(o, a); /* the first order may have deleted some of the guests */

@@ -112,7 +112,7 @@ static void on_starting(struct operation *o, const struct operation_answer *a)
         op_fail(o, VI_ESTATE, "%s still waits: %s", op_text(a->is, "name"), why);
     else if ((starting || is_fenced || reboots || is_down_for_migration(a->is)) &&
              a->now < o->until)
-        op_again(o, OP_SOON);
+        op_soon(o);
     else if (vi_field_is(a->is, "state", "running"))
         op_done(o);
     else

@@ -27,6 +27,8 @@ void op_cancels_by(struct operation *o, const char *method, const char *key, con
 void op_add_flag(struct operation *o, const char *key);
 /* Makes the next call, which is the same if it wasn't changed, after that time. */
 void op_again(struct operation *o, vi_time rest);
+/* The same after OP_SOON, or sooner while the operation is young. */
+void op_soon(struct operation *o);
 void op_order(struct operation *o, vi_time rest);
 /* The step that takes an order's answer. */
 void op_on_ordered(struct operation *o, const struct operation_answer *a);

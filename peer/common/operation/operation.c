@@ -161,6 +161,11 @@ void op_again(struct operation *o, vi_time rest)
     o->rest = rest;
 }
 
+void op_soon(struct operation *o)
+{
+    op_again(o, vi_poll_rest(o->answered - o->began, OP_SOON));
+}
+
 static void fail_with(struct operation *o, const struct operation_answer *a)
 {
     drop(&o->progress);

@@ -12,9 +12,11 @@
 
 static void answer(struct draft *t)
 {
+    const struct env *e = envs_by_id(t->d, &t->next.is.vifs[0].environment);
     struct vi_writer *w = draft_answer(t);
 
     put_bool(w, "created", !t->only_checks);
+    put_uint(w, "priority", e ? e->priority : ENV_PRIORITY);
     guests_write_devices(t->d, w, &t->next.is);
     draft_write_obstacles(t, w);
     draft_end(t);

@@ -259,5 +259,7 @@ void guests_turn(struct daemon *d, vi_time now)
 vi_time guests_deadline(const struct daemon *d)
 {
     vi_time keeper = keeper_deadline(d->keeper), files = guests_file_deadline(d);
-    return !host_recovered(d) ? VI_NEVER : keeper < files ? keeper : files;
+    vi_time first = keeper < files ? keeper : files, round = d->guests->next_round;
+
+    return !host_recovered(d) ? VI_NEVER : round && round < first ? round : first;
 }

@@ -56,8 +56,9 @@ struct guests {
     struct whose_wanted wanted[KEEPER_MADE + HV_GUESTS_MAX];
     unsigned wanted_places; /* no later place of `wanted` was ever used */
     struct whose_round round;
-    unsigned known_peers;    /* members of earlier runs */
-    vi_time met, next_round; /* met: when this host reached another one for the first time */
+    unsigned known_peers; /* members of earlier runs */
+    vi_time met;          /* when this host reached another one for the first time */
+    vi_time next_round;   /* 0: as soon as a guest wants one */
 
     /* told.c */
     uint64_t told;        /* a hash of what is in the file; 0: it was not written yet */

@@ -111,7 +111,12 @@ static void find(struct daemon *d, const struct vi_id *from, const struct whose_
 }
 
 /* After a power cut all hosts ask at once, and the agent has more to do than to list guests. */
-#define LIST_OLD (200 * VI_MSEC)
+static bool is_worth_a_new_list(const struct daemon *d, vi_time age)
+{
+    vi_time took = host_guests(d)->at - host_guests(d)->asked;
+
+    return age > vi_rest(took, 4, 5 * VI_MSEC, 200 * VI_MSEC);
+}
 
 int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                  uint8_t *out)
@@ -131,7 +136,7 @@ int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body
     a.age_ms = (uint32_t)(age / VI_MSEC < UINT32_MAX ? age / VI_MSEC + 1 : UINT32_MAX);
     for (a.n = 0; a.n < q.n; a.n++)
         find(d, from, &q, a.n, &a.guest[a.n]);
-    if (age > LIST_OLD) /* the asker may want to know it of a later time */
+    if (is_worth_a_new_list(d, age)) /* the asker may want to know it of a later time */
         host_look_again(d);
     return encode_as(whose_answer, &a, out, CALL_BODY_MAX);
 }
@@ -139,7 +144,7 @@ int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body
 /* ---- asking ---- */
 
 #define ROUND_AGAIN (500 * VI_MSEC) /* after a host that didn't know its guests yet */
-#define STALE_AGAIN (200 * VI_MSEC) /* after one whose list was too old */
+#define STALE_AGAIN (200 * VI_MSEC) /* at most, after one whose list was too old */
 /* After that the guest is started, whoever didn't answer: the other hosts may be gone for good. */
 #define WAIT_MOST (30 * VI_SEC)
 /* Hosts that answer but disagree about the time aren't gone, and NTP gets this long to mend it. */
@@ -249,17 +254,21 @@ struct asked {
 static void end_round(struct daemon *d)
 {
     struct whose_round *r = &d->guests->round;
-    bool again = r->unsure;
+    vi_time now = daemon_now(), rest = r->unsure ? ROUND_AGAIN : 0;
 
     for (unsigned i = 0; i < r->n_guests; i++) {
         struct whose_wanted *w = wanted_of(d, &r->guest[i], false);
         if (!w)
             continue;
+
         bool in_doubt = w->state == WHOSE_NONE ? r->unsure || w->as_of < w->since : w->old;
-        w->known = !in_doubt || daemon_now() - w->since > WAIT_MOST;
-        again |= !w->known;
+        w->known = !in_doubt || now - w->since > WAIT_MOST;
+        if (w->known)
+            keeper_answered(d->keeper, &w->guest);
+        else if (!rest)
+            rest = vi_poll_rest(now - w->since, STALE_AGAIN);
     }
-    d->guests->next_round = again ? daemon_now() + (r->unsure ? ROUND_AGAIN : STALE_AGAIN) : 0;
+    d->guests->next_round = rest ? now + rest : 0;
     memset(r, 0, sizeof *r);
 }
 
@@ -413,6 +422,8 @@ void guests_whose_turn(struct daemon *d, vi_time now)
     }
     if (r->n_guests || now < d->guests->next_round)
         return;
+
+    d->guests->next_round = 0;
     if (net_is_copy(d)) {
         d->guests->next_round = now + VI_SEC;
         pause_guests(d);

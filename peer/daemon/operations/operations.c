@@ -12,7 +12,8 @@
 
 #define KEPT_FOR        (60 * VI_MIN)
 #define SETTLE_MAX      (10 * VI_SEC) /* until a peer that has started has heard the others */
-#define UNATTENDED_REST (2 * VI_SEC)  /* between two looks at work that nobody waits for */
+#define UNATTENDED_REST (2 * VI_SEC)  /* at most, between two looks at work that nobody waits for  \
+                                       */
 
 int operations_open(struct daemon *d, const struct rpc_entry *methods)
 {
@@ -156,13 +157,14 @@ static vi_time due(const struct running *r)
 {
     bool attended = r->starter || !LIST_EMPTY(&r->waiters);
     vi_time rest = r->op.rest;
+    vi_time unattended = vi_poll_rest(r->op.answered - r->op.began, UNATTENDED_REST);
 
     if (r->op.over || r->attached || r->calling || r->canceller || is_queued(r))
         return VI_NEVER;
     if (r->resumed && !r->d->operations->settled)
         return VI_NEVER;
-    if (rest && rest < UNATTENDED_REST && !attended)
-        rest = UNATTENDED_REST;
+    if (rest && rest < unattended && !attended)
+        rest = unattended;
     return r->op.answered + rest;
 }
 

@@ -37,8 +37,9 @@ struct errand {
     enum { ERRAND_DRAIN, ERRAND_MIGRATE, ERRAND_START } kind;
     struct rpc_call *call; /* NULL: nobody waits for an answer */
     struct vi_id guest, peer;
-    bool named;  /* the operator has chosen `peer` */
-    bool is_new; /* ERRAND_START: it has just been created, so its vCPUs count, too */
+    bool named;     /* the operator has chosen `peer` */
+    bool is_new;    /* ERRAND_START: it has just been created, so its vCPUs count, too */
+    bool is_queued; /* a start that hasn't fitted here, and waits for others to leave */
     bool force, salvage, drops_snapshots;
     vi_time began, again;
     unsigned n_failed;

@@ -25,6 +25,7 @@
 #define OFF_WITHIN      (20 * VI_SEC) /* then a guest that may only be rebooting is given up */
 #define IMAGES_WITHIN   (2 * VI_MIN)  /* while an operator waits */
 #define DRAINED_AT_ONCE 2
+#define STARTS_AT_ONCE  2 /* that leave for lack of memory: by default a host takes no more */
 
 static struct errand *errand_of(const struct daemon *d, const struct vi_id *guest)
 {
@@ -224,6 +225,20 @@ static void ask_hosts(struct daemon *d, struct errand *e)
         wait_for(e, LOOK_AGAIN);
 }
 
+/* No promise and no list has these yet. Without them, guests that start together would all count on
+ * the same memory. */
+static uint64_t ordered_kb(const struct daemon *d)
+{
+    const struct kept_guest *g;
+    uint64_t kb = 0;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (g->ordered && !host_guest(d, &g->is.uuid) &&
+            !guest_status(d->keeper, &g->is.uuid).view.awaits_memory)
+            kb += size_of(g).kb;
+    return kb;
+}
+
 static bool fits_here(struct daemon *d, const struct kept_guest *g)
 {
     struct policy_needs needs = {.kb = size_of(g).kb, .crowds = true};
@@ -234,7 +249,22 @@ static bool fits_here(struct daemon *d, const struct kept_guest *g)
         return false;
 
     (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
+    kb += ordered_kb(d);
     return policy_can_take(d->policy, &needs, kb, pct, 0, why, sizeof why) != VI_EFULL;
+}
+
+/* The policy renews its figures once a second at most. They only matter if memory is short, or for
+ * a new guest's CPUs. */
+static bool awaits_figures(struct daemon *d, const struct errand *e, const struct kept_guest *g)
+{
+    uint64_t kb;
+    double pct;
+
+    (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
+    kb += ordered_kb(d) + size_of(g).kb + (uint64_t)d->cfg.memory_reserve * 1024;
+    if (!e->is_new && host_machine(d)->free_kb >= kb && fits_here(d, g))
+        return false;
+    return daemon_now() - e->began < FIGURES_MOST && !policy_is_younger(d, e->began);
 }
 
 /* A guest stays where it was created as it would stay at home: unless it lacks CPUs there, and gets
@@ -320,6 +350,15 @@ static void offer_to_named(struct daemon *d, struct errand *e, const struct kept
 
 /* ---- the turn ---- */
 
+static unsigned leaving_starts(const struct daemon *d)
+{
+    unsigned n = 0;
+
+    for (const struct errand *e = d->orders->errands; e < d->orders->errands + ERRANDS; e++)
+        n += e->kind == ERRAND_START && (e->state == ERRAND_ASKS || e->state == ERRAND_OFFERS);
+    return n;
+}
+
 static void go_on(struct daemon *d, vi_time now, struct errand *e)
 {
     struct kept_guest *g = keeper_find(d->keeper, &e->guest);
@@ -329,17 +368,20 @@ static void go_on(struct daemon *d, vi_time now, struct errand *e)
     } else if (!g || !guests_is_unlisted(d, g)) {
         /* The repeated call finds it running, or gone. */
         give_up(d, e, VI_EAGAIN, "it isn't off any more; try again");
-    } else if (starts && now - e->began < FIGURES_MOST && !policy_is_younger(d, e->began)) {
-        wait_for(e, LOOK_AGAIN);
+    } else if (starts && awaits_figures(d, e, g)) {
+        wait_for(e, vi_poll_rest(now - e->began, LOOK_AGAIN));
     } else if (e->is_new) {
         ask_loads(d, e, g);
-    } else if (starts && fits_here(d, g)) {
+    } else if (starts && !e->is_queued && fits_here(d, g)) {
         start_here(d, e);
     } else if (!stays_off(d, e)) {
         if (now - e->began < OFF_WITHIN)
             wait_for(e, LOOK_AGAIN);
         else
             give_up(d, e, VI_ESTATE, g->why[0] ? g->why : "it is being started, or migrating");
+    } else if (starts && leaving_starts(d) >= STARTS_AT_ONCE) {
+        e->is_queued = true;
+        wait_for(e, LOOK_AGAIN);
     } else {
         g->watch.moves_off = true;
         if (e->named)

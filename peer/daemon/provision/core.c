@@ -188,19 +188,31 @@ void provision_answered(struct provision *m, vi_time now, uint64_t token, int er
     provision_job_answered(m, now, token, err, &a);
 }
 
-#define BUSY_EVERY  (250 * VI_MSEC)
 #define SWEEP_EVERY (10 * VI_SEC)
 
-/* While something is under way, only the hypervisor's list shows how far it is: looks often. */
-static vi_time next_tick(const struct provision *m, vi_time now)
+static bool has_guests(const struct provision *m)
 {
-    for (const struct provision_job *j = m->jobs; j; j = j->next)
-        if (j->used && (j->phase != JOB_OVER || j->written))
-            return now + BUSY_EVERY;
     for (unsigned i = 0; i < PROVISION_HERE; i++)
         if (m->guest[i].used)
-            return now + BUSY_EVERY;
-    return VI_NEVER;
+            return true;
+    return false;
+}
+
+/* Only another question shows how far a host is. */
+static vi_time next_tick(const struct provision *m, vi_time now)
+{
+    vi_time due = has_guests(m) ? now + PROVISION_BUSY_EVERY : VI_NEVER;
+
+    for (const struct provision_job *j = m->jobs; j; j = j->next)
+        if (j->used && (j->phase != JOB_OVER || j->written) && now + provision_rest(j, now) < due)
+            due = now + provision_rest(j, now);
+    return due;
+}
+
+void provision_list_came(struct provision *m, vi_time now)
+{
+    if (has_guests(m))
+        m->due = now;
 }
 
 void provision_tick(struct provision *m, vi_time now)

@@ -5,13 +5,14 @@
 #include "peer/base/queue.h"
 #include "peer/daemon/provision/core.h"
 
-#define PROVISION_EFFECTS   256
-#define PROVISION_GRANTS    64              /* locks at one arbiter; further jobs wait */
-#define PROVISION_COUNTED   1100            /* hosts of a census: more than can take part */
-#define PROVISION_AT_ONCE   8               /* questions of one job that may wait for an answer */
-#define PROVISION_SOON      (300 * VI_MSEC) /* until a question or a survey is repeated */
-#define PROVISION_LOOK_MOST (8 * VI_SEC)    /* then a host counts as silent */
-#define PROVISION_SEEK_MOST (30 * VI_SEC)   /* for a guest that has left a host to reach another */
+#define PROVISION_EFFECTS    256
+#define PROVISION_GRANTS     64              /* locks at one arbiter; further jobs wait */
+#define PROVISION_COUNTED    1100            /* hosts of a census: more than can take part */
+#define PROVISION_AT_ONCE    8               /* questions of one job that may wait for an answer */
+#define PROVISION_SOON       (300 * VI_MSEC) /* until a question or a survey is repeated */
+#define PROVISION_BUSY_EVERY (250 * VI_MSEC) /* between two looks at work that takes long */
+#define PROVISION_LOOK_MOST  (8 * VI_SEC)    /* then a host counts as silent */
+#define PROVISION_SEEK_MOST  (30 * VI_SEC)   /* for a guest that has left a host to reach another */
 /* Percent of one CPU that each vCPU of a guest is expected to use, until the guest was measured. */
 #define PROVISION_PCT_VCPU 20.0
 
@@ -369,6 +370,8 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
                               struct provision_item *i, const struct provision_answer *a);
 int provision_job_write(struct provision *m, struct provision_job *j);
 /* Removes a job's record. If that fails, the ticks after its end try again. */
+/* Until the job looks again at a host that is at work. */
+vi_time provision_rest(const struct provision_job *j, vi_time now);
 void provision_job_forget(struct provision *m, struct provision_job *j);
 /* Makes a MAKE begin again with the lock and the census. */
 void provision_job_anew(vi_time now, struct provision_job *j);

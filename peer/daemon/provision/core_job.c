@@ -14,13 +14,19 @@
 
 #include "peer/base/fail.h"
 
-#define SOON      (300 * VI_MSEC) /* until the next question to a host that is at work */
-#define LATER     (2 * VI_SEC)    /* the same, if it didn't answer or has a problem */
-#define RENEW     (15 * VI_SEC)   /* of a lease, while other guests wait for theirs */
-#define REMIND    (5 * VI_SEC)    /* a host abroad of a guest that is made: it can't ask the job */
-#define DROP_MOST (30 * VI_SEC)   /* then the other hosts find out by themselves */
+#define LATER     (2 * VI_SEC)  /* until a host is asked again that is silent or has a problem */
+#define RENEW     (15 * VI_SEC) /* of a lease, while other guests wait for theirs */
+#define REMIND    (5 * VI_SEC)  /* a host abroad of a guest that is made: it can't ask the job */
+#define DROP_MOST (30 * VI_SEC) /* then the other hosts find out by themselves */
 
 /* ---- jobs ---- */
+
+vi_time provision_rest(const struct provision_job *j, vi_time now)
+{
+    vi_time since = j->wave_since > j->since ? j->wave_since : j->since;
+
+    return vi_poll_rest(now - since, PROVISION_BUSY_EVERY);
+}
 
 void provision_job_forget(struct provision *m, struct provision_job *j)
 {
@@ -175,7 +181,7 @@ void provision_job_put(struct provision *m, vi_time now, struct provision_job *j
     t->token = ++m->next_token;
     if (!provision_ask(m, &t->host, t->token, q)) {
         t->token = 0;
-        t->again = now + SOON;
+        t->again = now + provision_rest(j, now);
     }
 }
 
@@ -268,7 +274,7 @@ static void fail(struct provision_job *j, vi_time now, const struct provision_it
 static void placing(struct provision_job *j, vi_time now, struct provision_item *t,
                     const struct provision_answer *a)
 {
-    t->again = now + SOON;
+    t->again = now + provision_rest(j, now);
     t->done = a->state == GUEST_LEASED;
     if (a->state == GUEST_FETCHING && now - j->began < PROVISION_FETCH_MOST)
         j->since = now; /* PROVISION_PLACING_MOST begins anew */
@@ -285,7 +291,7 @@ static void making(struct provision_job *j, vi_time now, struct provision_item *
                    const struct provision_answer *a)
 {
     t->done = a->state == GUEST_MADE;
-    t->again = now + (t->done ? REMIND : SOON);
+    t->again = now + (t->done ? REMIND : provision_rest(j, now));
     if (a->state == GUEST_NONE)
         fail(j, now, t, "another command has removed it, or its host was restarted meanwhile");
     else if (a->state == GUEST_FAILED || a->state == GUEST_REFUSED)
@@ -295,7 +301,7 @@ static void making(struct provision_job *j, vi_time now, struct provision_item *
 static void running(struct provision *m, struct provision_job *j, vi_time now,
                     struct provision_item *t, const struct provision_answer *a)
 {
-    t->again = now + (a->why[0] ? LATER : SOON);
+    t->again = now + (a->why[0] ? LATER : provision_rest(j, now));
     /* If it has stopped or migrated since, it did run, and somebody else wanted the change. */
     t->done = a->state == GUEST_RUNNING || a->state == GUEST_STOPPING ||
               a->state == GUEST_STOPPED || a->state == GUEST_MOVING;
@@ -333,7 +339,7 @@ static void answered(struct provision *m, vi_time now, struct provision_job *j,
     case JOB_MAKING: making(j, now, t, a); break;
     case JOB_RUNNING: running(m, j, now, t, a); break;
     case JOB_DROPPING:
-        t->again = now + SOON;
+        t->again = now + provision_rest(j, now);
         t->done = a->state == GUEST_NONE || a->state == GUEST_REFUSED || a->state == GUEST_FAILED;
         break;
     default: provision_order_answered(m, now, j, t, a); break;

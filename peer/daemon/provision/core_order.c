@@ -203,7 +203,7 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
 {
     (void)m;
     t->done = is_done(j, a->state);
-    t->again = now + PROVISION_SOON;
+    t->again = now + provision_rest(j, now);
     if (t->done && j->kind == PROVISION_STOP && !strcmp(a->why, PHRASE_STOP_UNCONFIRMED))
         await_standby(now, j, t);
     else

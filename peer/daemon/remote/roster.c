@@ -8,7 +8,7 @@
 #include "peer/common/keeper/status.h"
 
 #define AT_ONCE      32
-#define OPEN_MOST    16
+#define OPEN_MOST    64
 #define FOREIGN_MOST 1024 /* rows of one host of another domain */
 
 int roster_find_host(const struct roster *r, const struct vi_id *id)

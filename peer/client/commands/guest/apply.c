@@ -1,22 +1,39 @@
-/* `violin guest apply`: each file becomes a `guest.create` or a `guest.edit`. */
+/* `violin guest apply`: each file becomes a `guest.create` or a `guest.edit`. The files take each
+ * step together: their guests are found, then created or changed, and the new ones are started. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/guest/apply.h"
+#include "peer/common/keeper/order.h"
 #include "xen/libxl/cfg/cfg.h"
 
+#define AT_ONCE 32 /* as many as a peer creates at a time */
+
+/* One file, and what has become of it. */
 struct wanted {
     struct cli_guest_config config;
     char name[HV_NAME_MAX], uuid[VI_UUID_TEXT]; /* the UUID is "" unless the file has one */
+    struct cli_client line;                     /* of its present step */
+
+    int status;
+    char failure[CLI_TEXT_MAX];
+    char guest[VI_UUID_TEXT]; /* "" while it has none */
+    char host[HV_NAME_MAX];
+    bool is_begun, is_created, is_changed, waits_for_start;
+    bool is_to_start;
+    unsigned priority; /* of a new guest's environment */
+    char *differences; /* JSON, or NULL */
 };
 
-/* What has become of one file. */
-struct outcome {
-    char uuid[VI_UUID_TEXT], host[HV_NAME_MAX];
-    bool is_created, is_changed, waits_for_start;
-    const msgpack_object *differences;
+struct applying {
+    struct cli_client *c;
+    const struct args *a;
+    struct wanted *all, *end;
+    unsigned priority;         /* of the guests that are being started */
+    bool is_given_up;          /* the peer doesn't answer */
+    char images[XL_FILE_SIZE]; /* as cli_guest_config.known_images */
 };
 
 static int refuse(enum vi_reason reason, int code, const struct wanted *w, const char *why)
@@ -79,16 +96,17 @@ static bool is_left_to_xl(const msgpack_object *row)
            cli_text_is(row, "status.reason", "left-to-xl");
 }
 
-/* uuid: "" if the guest is to be created. */
-static int find_guest(struct cli_client *c, const struct wanted *w, char uuid[VI_UUID_TEXT])
+static int find_guest(struct applying *ap, struct wanted *w)
 {
     const msgpack_object *silent = NULL;
-    char why[CLI_TEXT_MAX];
+    char why[CLI_TEXT_MAX], *uuid = w->guest;
     msgpack_object r;
-    int err = cli_call(c, "locate", CLI_PARAM("guest", w->uuid[0] ? w->uuid : w->name), &r);
+    int err = cli_call(&w->line, "locate", CLI_PARAM("guest", w->uuid[0] ? w->uuid : w->name), &r);
+    (void)ap;
     if (err)
         return err;
 
+    uuid[0] = '\0';
     for (const msgpack_object *row = NULL; cli_each(cli_get(&r, "found"), &row);) {
         if (is_left_to_xl(row))
             continue;
@@ -109,44 +127,48 @@ static int find_guest(struct cli_client *c, const struct wanted *w, char uuid[VI
 
 /* ---- a new guest ---- */
 
-static int start(const struct cli_client *at, const struct args *a, const char *name)
+static int create(struct applying *ap, struct wanted *w)
 {
-    struct cli_client line;
+    const struct args *a = ap->a;
     msgpack_object r;
 
-    cli_client_beside(&line, at, at->other);
-    line.quiet = true;
-    int err =
-        cli_start_guest(&line, a, name, at->other[0] ? CLI_START_HERE : CLI_START_ANYWHERE, &r);
-    if (err)
-        cli_fail("%s is created, but doesn't run yet: %s", name, line.error);
-    else if (!a->json)
-        printf("%s runs\n", name);
-    cli_disconnect(&line);
-    return err;
-}
-
-static int create(struct cli_client *line, const struct args *a, struct wanted *w,
-                  struct outcome *out, msgpack_object *r)
-{
     w->config.method = "guest.create";
+    w->config.known_images = ap->images;
     w->config.guest = (struct cli_param)P_TEXT("name", NULL);
-    int err = cli_config_submit(line, a, &w->config, r);
+    int err = cli_config_submit(&w->line, a, &w->config, &r);
     if (err)
         return err;
 
-    out->is_created = out->is_changed = true;
-    (void)cli_get_text(r, "host", out->host, sizeof out->host);
+    w->is_created = w->is_changed = true;
+    w->is_to_start = !a->off && !a->check;
+    w->priority = (unsigned)cli_get_number(&r, "priority", 0);
+    (void)cli_get_text(&r, "host", w->host, sizeof w->host);
     if (!a->check)
-        (void)cli_get_text(r, "uuid", out->uuid, sizeof out->uuid);
+        (void)cli_get_text(&r, "uuid", w->guest, sizeof w->guest);
 
-    cli_print_doubts(r);
+    cli_print_doubts(&r);
     if (!a->json) {
-        printf("%s %s created on %s\n", w->name, a->check ? "would be" : "is", out->host);
-        cli_print_stays(r);
+        printf("%s %s created on %s\n", w->name, a->check ? "would be" : "is", w->host);
+        cli_print_stays(&r);
     }
-    fflush(stdout);
-    return a->off || a->check ? CLI_OK : start(line, a, w->name);
+    return CLI_OK;
+}
+
+static int start(struct applying *ap, struct wanted *w)
+{
+    enum cli_start where = ap->c->other[0] ? CLI_START_HERE : CLI_START_ANYWHERE;
+    msgpack_object r;
+    if (!w->is_to_start || w->priority != ap->priority)
+        return CLI_OK;
+
+    w->line.quiet = true;
+    int err = cli_start_guest(&w->line, ap->a, w->name, where, &r);
+    w->is_to_start = err == CLI_SENT;
+    if (err > 0)
+        cli_fail("%s is created, but doesn't run yet: %s", w->name, w->line.error);
+    else if (!err && !ap->a->json)
+        printf("%s runs\n", w->name);
+    return err;
 }
 
 /* ---- a guest that exists ---- */
@@ -162,7 +184,7 @@ static void print_differences(const struct args *a, const char *name, const msgp
         printf("%s: the disk %s stays on its host with its data\n", name, cli_text(k, "name"));
 }
 
-static void print_edit(const struct args *a, const char *name, const struct outcome *is,
+static void print_edit(const struct args *a, const char *name, const struct wanted *is,
                        const msgpack_object *r)
 {
     print_differences(a, name, r);
@@ -200,26 +222,41 @@ static int attach_disks(const struct cli_client *at, const struct args *a, const
     return err;
 }
 
-static int edit(struct cli_client *line, const struct args *a, struct wanted *w,
-                struct outcome *out, msgpack_object *r)
+static void keep_differences(struct wanted *w, const msgpack_object *differences)
 {
+    size_t len;
+    FILE *text = differences ? open_memstream(&w->differences, &len) : NULL;
+    if (!text)
+        return;
+
+    cli_json_write(text, differences);
+    fclose(text);
+}
+
+static int edit(struct applying *ap, struct wanted *w)
+{
+    const struct args *a = ap->a;
+    msgpack_object r;
+
     w->config.method = "guest.edit";
-    w->config.guest = (struct cli_param)P_TEXT("guest", out->uuid);
+    w->config.guest = (struct cli_param)P_TEXT("guest", w->guest);
+    cli_disconnect(&w->line);
+    cli_client_to_guest(&w->line, ap->c, w->guest);
 
     /* This leads the connection to the guest's host, where the text must go in pieces. */
-    int err = cli_call(line, "guest.details", CLI_PARAM("guest", out->uuid), r);
-    if (err || (err = cli_apply_edit(line, a, &w->config, r)))
+    int err = cli_call(&w->line, "guest.details", CLI_PARAM("guest", w->guest), &r);
+    if (err || (err = cli_apply_edit(&w->line, a, &w->config, &r)))
         return err;
 
-    out->is_changed = cli_is_true(r, "changed");
-    out->waits_for_start = cli_is_true(r, "waits_for_start");
-    out->differences = cli_get(r, "differences");
-    (void)cli_get_text(r, "host", out->host, sizeof out->host);
+    w->is_changed = cli_is_true(&r, "changed");
+    w->waits_for_start = cli_is_true(&r, "waits_for_start");
+    keep_differences(w, cli_get(&r, "differences"));
+    (void)cli_get_text(&r, "host", w->host, sizeof w->host);
 
-    cli_print_doubts(r);
+    cli_print_doubts(&r);
     if (!a->json)
-        print_edit(a, w->name, out, r);
-    return a->check ? CLI_OK : attach_disks(line, a, r);
+        print_edit(a, w->name, w, &r);
+    return a->check ? CLI_OK : attach_disks(&w->line, a, &r);
 }
 
 /* ---- the question ---- */
@@ -244,15 +281,16 @@ static void note_dropped_disks(const struct cli_client *c, struct wanted *w,
 }
 
 /* A file doesn't know of `guest add-disk`. After a no, none of the files has been applied. */
-static int confirm_all(const struct cli_client *c, const struct args *a, struct wanted *all)
+static int confirm_all(const struct applying *ap)
 {
     char list[CLI_LOSS_MAX] = "";
-    if (a->yes || a->check)
+    if (ap->a->yes || ap->a->check)
         return CLI_OK;
 
-    for (unsigned i = 0; i < a->n && !cli_is_overdue(c); i++)
-        note_dropped_disks(c, &all[i], list);
-    return cli_confirm_dropped_disks(a, list);
+    for (struct wanted *w = ap->all; w < ap->end && !cli_is_overdue(ap->c); w++)
+        if (w->guest[0] && !w->status)
+            note_dropped_disks(ap->c, w, list);
+    return cli_confirm_dropped_disks(ap->a, list);
 }
 
 /* ---- the command ---- */
@@ -266,87 +304,121 @@ static void print_text_field(const char *key, const char *text)
     cli_json_text(text);
 }
 
-static void print_as_json(const struct wanted *w, const struct outcome *is, int err)
+static void print_as_json(const struct applying *ap)
 {
-    char why[CLI_TEXT_MAX] = "";
+    const char *comma = "";
 
-    printf("{\"changed\":%s,\"created\":%s,\"waits_for_start\":%s",
-           is->is_changed ? "true" : "false", is->is_created ? "true" : "false",
-           is->waits_for_start ? "true" : "false");
-    if (err)
-        (void)cli_latest_error(why, sizeof why);
-    print_text_field("file", w->config.source);
-    print_text_field("name", w->name);
-    print_text_field("uuid", is->uuid);
-    print_text_field("host", is->host);
-    print_text_field("failure", why);
+    fputs("{\"guests\":[", stdout);
+    for (const struct wanted *w = ap->all; w < ap->end; w++) {
+        if (!w->is_begun && !w->status)
+            continue;
 
-    printf(",\"differences\":");
-    cli_json(is->differences ? is->differences : &(msgpack_object){.type = MSGPACK_OBJECT_ARRAY},
-             false);
-    putchar('}');
+        printf("%s{\"changed\":%s,\"created\":%s,\"waits_for_start\":%s", comma,
+               w->is_changed ? "true" : "false", w->is_created ? "true" : "false",
+               w->waits_for_start ? "true" : "false");
+        print_text_field("file", w->config.source);
+        print_text_field("name", w->name);
+        print_text_field("uuid", w->guest);
+        print_text_field("host", w->host);
+        print_text_field("failure", w->failure);
+        printf(",\"differences\":%s}", w->differences ? w->differences : "[]");
+        comma = ",";
+    }
+    printf("]%s}\n", cli_changed_field(ap->c));
 }
 
-/* An error of the peer, such as a missing right, doesn't say which of the files it is about. */
-static void name_failed_file(const struct wanted *w)
+static int create_or_edit(struct applying *ap, struct wanted *w)
 {
-    char why[CLI_TEXT_MAX] = "";
+    int err = w->guest[0] ? find_guest(ap, w) : 0; /* an earlier file may have renamed it */
 
-    (void)cli_latest_error(why, sizeof why);
-    if (!strstr(why, w->config.source))
+    w->is_begun = true;
+    return err ? err : w->guest[0] ? edit(ap, w) : create(ap, w);
+}
+
+static void end_step(struct applying *ap, struct wanted *w)
+{
+    fflush(stdout);
+    cli_disconnect(&w->line);
+    if (w->status)
+        (void)cli_latest_error(w->failure, sizeof w->failure);
+    ap->is_given_up |= w->status > CLI_FAILED;
+
+    /* An error of the peer, such as a missing right, doesn't say which of the files it is about. */
+    if (w->status == CLI_FAILED && !ap->a->json && !w->is_changed &&
+        !strstr(w->failure, w->config.source))
         fprintf(stderr, "violin: warning: %s isn't applied to %s\n", w->config.source, w->name);
 }
 
-static int apply_one(struct cli_client *c, const struct args *a, struct wanted *w)
+typedef int apply_step(struct applying *ap, struct wanted *w);
+
+/* Returns whether the step waits for an answer. */
+static bool go_on(struct applying *ap, struct wanted *w, apply_step *step)
 {
-    struct outcome is = {.uuid = ""};
-    struct cli_client line;
-    msgpack_object r;
-    int err = find_guest(c, w, is.uuid);
+    w->status = step(ap, w);
+    if (w->status != CLI_SENT)
+        end_step(ap, w);
+    return w->status == CLI_SENT;
+}
 
-    if (is.uuid[0])
-        cli_client_to_guest(&line, c, is.uuid);
-    else
-        cli_client_beside(&line, c, c->other);
-    if (!err)
-        err = (is.uuid[0] ? edit : create)(&line, a, w, &is, &r);
+/* Takes a step with each file that hasn't failed. Its calls of `ahead` are open at the same time.
+ */
+static void take_together(struct applying *ap, apply_step *step, const char *ahead)
+{
+    for (struct wanted *first = ap->all, *w = first; w < ap->end; first = w) {
+        unsigned open = 0;
 
-    if (err == CLI_FAILED && !a->json && !is.is_changed)
-        name_failed_file(w);
-    cli_note_change(c, is.is_changed);
-    if (a->json)
-        print_as_json(w, &is, err);
-    else
-        fflush(stdout);
-    cli_disconnect(&line);
-    return err;
+        for (; w < ap->end && open < AT_ONCE; w++) {
+            if (w->status || ap->is_given_up || cli_is_overdue(ap->c))
+                continue;
+
+            cli_client_beside(&w->line, ap->c, ap->c->other);
+            w->line.ahead = ahead;
+            open += go_on(ap, w, step);
+        }
+        while (open)
+            for (struct wanted *sent = first; sent < w; sent++)
+                open -= sent->status == CLI_SENT && !go_on(ap, sent, step);
+    }
 }
 
 /* One guest's failure doesn't keep the others from their files. */
-static int apply_all(struct cli_client *c, const struct args *a, struct wanted *all)
+static int apply_all(struct applying *ap)
 {
     int status = CLI_OK;
 
-    fputs(a->json ? "{\"guests\":[" : "", stdout);
-    for (unsigned i = 0; i < a->n && status <= CLI_FAILED && !cli_is_overdue(c); i++) {
-        fputs(a->json && i ? "," : "", stdout);
-        int err = apply_one(c, a, &all[i]);
-        status = err ? err : status;
+    /* A text for another host takes several calls. */
+    take_together(ap, create_or_edit, ap->c->other[0] ? NULL : "guest.create");
+
+    /* A file has no start order, so only its environment's priority counts, as at a boot. */
+    for (ap->priority = START_PRIORITY_MAX + 1; ap->priority-- > 0;)
+        take_together(ap, start, "operation.id operation.start");
+
+    for (const struct wanted *w = ap->all; w < ap->end; w++) {
+        cli_note_change(ap->c, w->is_changed);
+        status = w->status > status ? w->status : status;
     }
-    if (a->json)
-        printf("]%s}\n", cli_changed_field(c));
-    return !status && cli_is_overdue(c) ? cli_time_out(c) : status;
+    if (ap->a->json)
+        print_as_json(ap);
+    return !status && cli_is_overdue(ap->c) ? cli_time_out(ap->c) : status;
 }
 
 static int do_apply(struct cli_client *c, struct args *a)
 {
     struct wanted *all = calloc(a->n, sizeof *all);
-    int err = all ? read_files(all, a) : cli_fail("out of memory");
+    if (!all)
+        return cli_fail("out of memory");
 
+    struct applying ap = {c, a, all, .end = all + a->n};
+    int err = read_files(all, a);
+    if (!err) {
+        take_together(&ap, find_guest, "locate");
+        err = confirm_all(&ap);
+    }
     if (!err)
-        err = confirm_all(c, a, all);
-    if (!err)
-        err = apply_all(c, a, all);
+        err = apply_all(&ap);
+
+    for (struct wanted *w = all; w < ap.end; w++)
+        free(w->differences);
     free(all);
     return err;
 }
@@ -368,6 +440,7 @@ const struct cli_command cli_guest_apply_commands[] = {
              "that is. If there is none, it is created and started as by `violin guest create "
              "--file`, but not while a host doesn't answer. Otherwise the file is its whole new "
              "configuration, as with `violin guest edit`.\n"
+             "New guests start together, those of environments with a higher priority first.\n"
              "A path keeps meaning the same disk or image after the guest has migrated. An "
              "interface without `mac` keeps the address that the guest has on that network.\n"
              "No disk is deleted, and no guest is restarted or removed. The command says which "

@@ -65,9 +65,7 @@ int cli_config_read(struct cli_guest_config *g, const char *path)
 struct imports {
     struct cli_client line;
     const char *source;
-    char images[XL_FILE_SIZE];
-    unsigned n_disks;
-    char disk[HV_DISKS_MAX][HV_NAME_MAX];
+    struct cli_imported *done;
 };
 
 static int refuse_need(const struct imports *im, const msgpack_object *need, const char *why)
@@ -96,12 +94,23 @@ bool cli_hash_file(int fd, char out[CLI_HASH_TEXT])
     return n == 0;
 }
 
+static bool is_known_image(const char *known, const char *path, char hash[CLI_HASH_TEXT])
+{
+    const size_t digits = CLI_HASH_TEXT - 1, len = strlen(path);
+
+    for (const char *line = known, *end; line && (end = strchr(line, '\n')); line = end + 1)
+        if ((size_t)(end - line) == digits + 1 + len && !memcmp(end - len, path, len)) {
+            snprintf(hash, CLI_HASH_TEXT, "%.*s", (int)digits, line);
+            return true;
+        }
+    return false;
+}
+
 /* A check only tells the peer the file's hash. */
-static int import_image(struct imports *im, const char *text, const msgpack_object *need,
-                        bool only_checks)
+static int read_image(struct imports *im, const char *text, const msgpack_object *need,
+                      bool only_checks, char hash[CLI_HASH_TEXT])
 {
     const char *path = cli_text(need, "path");
-    char hash[CLI_HASH_TEXT];
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
         return refuse_need(im, need, strerror(errno));
@@ -111,24 +120,38 @@ static int import_image(struct imports *im, const char *text, const msgpack_obje
     if (!err && !only_checks)
         err = cli_import_image(&im->line, fd, hash, cli_image_name(text, path));
     close(fd);
-    if (!err)
-        vi_text_add(im->images, sizeof im->images, "%s %s\n", hash, path);
     return err;
+}
+
+static int import_image(struct imports *im, const struct cli_guest_config *g,
+                        const msgpack_object *need, bool only_checks)
+{
+    const char *path = cli_text(need, "path");
+    char hash[CLI_HASH_TEXT];
+    bool is_known = is_known_image(g->known_images, path, hash);
+    int err = is_known ? 0 : read_image(im, g->text, need, only_checks, hash);
+    if (err)
+        return err;
+
+    vi_text_add(im->done->images, sizeof im->done->images, "%s %s\n", hash, path);
+    if (!is_known && g->known_images)
+        vi_text_add(g->known_images, XL_FILE_SIZE, "%s %s\n", hash, path);
+    return 0;
 }
 
 static int adopt_disk(struct imports *im, const char *guest, const msgpack_object *need)
 {
     msgpack_object r;
-    if (im->n_disks == HV_DISKS_MAX)
+    if (im->done->n_disks == HV_DISKS_MAX)
         return refuse_need(im, need, "the guest has too many disks");
 
-    char *name = im->disk[im->n_disks];
+    char *name = im->done->disk[im->done->n_disks];
     snprintf(name, HV_NAME_MAX, "%.36s-%.10s", guest, cli_text(need, "vdev"));
     if (cli_try(&im->line, "disk.adopt",
                 CLI_PARAMS(P_TEXT("name", name), P_TEXT("path", cli_text(need, "path"))), &r))
         return refuse_need(im, need, im->line.error);
 
-    im->n_disks++;
+    im->done->n_disks++;
     return 0;
 }
 
@@ -143,7 +166,7 @@ static int import_one(struct imports *im, const struct args *a, const struct cli
     if (a->check && access(path, R_OK))
         return refuse_need(im, need, strerror(errno));
     if (cli_text_is(need, "kind", "image"))
-        return import_image(im, g->text, need, a->check);
+        return import_image(im, g, need, a->check);
     if (!a->check)
         return adopt_disk(im, cli_text(r, "name"), need);
 
@@ -154,9 +177,9 @@ static int import_one(struct imports *im, const struct args *a, const struct cli
 /* An adopted disk keeps its contents. */
 static void give_disks_back(struct imports *im)
 {
-    for (unsigned i = 0; i < im->n_disks; i++)
-        if (!cli_peek(&im->line, "disk.remove", CLI_PARAM("disk", im->disk[i])))
-            fprintf(stderr, "violin: warning: the disk %s stays adopted\n", im->disk[i]);
+    for (unsigned i = 0; i < im->done->n_disks; i++)
+        if (!cli_peek(&im->line, "disk.remove", CLI_PARAM("disk", im->done->disk[i])))
+            fprintf(stderr, "violin: warning: the disk %s stays adopted\n", im->done->disk[i]);
 }
 
 /* ---- the call ---- */
@@ -192,31 +215,41 @@ int cli_config_check(struct cli_client *c, const struct cli_guest_config *g, msg
     return call(c, &(struct args){.check = true}, g, g->imports ? g->imports : "", r);
 }
 
-int cli_config_submit(struct cli_client *c, const struct args *a, const struct cli_guest_config *g,
+static int import_all(struct imports *im, const struct args *a, const struct cli_guest_config *g,
+                      const msgpack_object *r)
+{
+    int err = 0;
+
+    for (const msgpack_object *need = NULL; !err && cli_each(cli_get(r, "needs"), &need);)
+        err = import_one(im, a, g, r, need);
+    im->done->is_done = true;
+    return err;
+}
+
+int cli_config_submit(struct cli_client *c, const struct args *a, struct cli_guest_config *g,
                       msgpack_object *r)
 {
-    struct imports im = {.source = g->source};
+    struct imports im = {.source = g->source, .done = &g->imported};
     const msgpack_object *need = NULL;
     if (!g->text[0])
         return cli_fail("%s is empty" WHOLE_TEXT, g->source);
 
-    snprintf(im.images, sizeof im.images, "%s", g->imports ? g->imports : "");
-    int err = call(c, a, g, im.images, r);
-    if (err || !cli_get(r, "needs"))
-        return err;
+    if (!c->sent) {
+        g->imported = (struct cli_imported){0};
+        snprintf(im.done->images, sizeof im.done->images, "%s", g->imports ? g->imports : "");
+    }
 
     cli_client_beside(&im.line, c, "");
-    while (!err && !c->other[0] && cli_each(cli_get(r, "needs"), &need))
-        err = import_one(&im, a, g, r, need);
-    if (!err && !c->other[0])
-        err = call(c, a, g, im.images, r);
+    int err = call(c, a, g, im.done->images, r);
+    bool may_import = !err && cli_get(r, "needs") && !c->other[0] && !im.done->is_done;
+    if (may_import && !(err = import_all(&im, a, g, r)))
+        err = call(c, a, g, im.done->images, r);
 
-    need = NULL;
     if (!err && (c->other[0] || !a->check) && cli_each(cli_get(r, "needs"), &need))
         err = refuse_need(&im, need,
                           "the guest's host has no such image or disk: use `violin image add` or "
                           "`violin disk adopt` there, and then its name");
-    if (err)
+    if (err && err != CLI_SENT)
         give_disks_back(&im);
     cli_disconnect(&im.line);
     return err;

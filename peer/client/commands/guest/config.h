@@ -29,13 +29,20 @@ struct cli_guest_config {
     bool ignores_seed;
     bool may_drop_disks; /* for `guest apply`: somebody has said yes to that */
     const char *imports; /* lines of "HASH PATH" for files that were read already; may be NULL */
+    char *known_images;  /* the same for earlier guests, of XL_FILE_SIZE; it grows. May be NULL */
     bool is_repeated;    /* The caller tries again if the guest has left, so that isn't printed. */
+    struct cli_imported {
+        bool is_done;
+        char images[XL_FILE_SIZE]; /* as `imports` */
+        unsigned n_disks;
+        char disk[HV_DISKS_MAX][HV_NAME_MAX];
+    } imported; /* by the latest cli_config_submit() */
 };
 /* path: "-" is standard input. */
 int cli_config_read(struct cli_guest_config *g, const char *path);
 /* Makes the call. If the guest's host is this one, the files that the text names become images and
- * disks first. */
-int cli_config_submit(struct cli_client *c, const struct args *a, const struct cli_guest_config *g,
+ * disks first. After CLI_SENT, it goes on where it was. */
+int cli_config_submit(struct cli_client *c, const struct args *a, struct cli_guest_config *g,
                       msgpack_object *r);
 /* Only asks what the call would do. The answer may have `needs`. */
 int cli_config_check(struct cli_client *c, const struct cli_guest_config *g, msgpack_object *r);

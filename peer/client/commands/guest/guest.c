@@ -35,14 +35,18 @@ static int do_file(struct cli_client *c, struct args *a)
 struct starting {
     struct cli_migration migration;
     char why[CLI_TEXT_MAX]; /* the last reason, which isn't repeated */
+    double began;
 };
 
 static void show_starting(void *arg, const msgpack_object *r, const msgpack_object *operation)
 {
     struct starting *s = arg;
+    bool is_routine =
+        cli_text_is(r, "status.reason", "asking-hosts") && cli_seconds_now() < s->began + 1;
 
     cli_show_handover(&s->migration, r, operation);
-    if (cli_is_over(operation) || !cli_get(r, "why_off") || cli_text_is(r, "why_off", s->why))
+    if (is_routine || cli_is_over(operation) || !cli_get(r, "why_off") ||
+        cli_text_is(r, "why_off", s->why))
         return;
     cli_get_text(r, "why_off", s->why, sizeof s->why);
     fprintf(stderr, "%s waits: %s\n", cli_text(operation, "subject"), s->why);
@@ -66,7 +70,7 @@ static int begin_start(struct cli_client *c, const struct args *a, const char *n
 
 static int await_start(struct cli_client *c, const struct args *a, msgpack_object *r)
 {
-    struct starting shown = {.migration = cli_migration_new()};
+    struct starting shown = {.migration = cli_migration_new(), .began = cli_seconds_now()};
 
     return cli_await(c, a->json ? NULL : show_starting, &shown, r);
 }
