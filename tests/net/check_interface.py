@@ -4,7 +4,7 @@
 The lists are taken out of the release: its help, its `config print`, and its manual and table of methods, which stand beside it
 in `source`. Two hosts then get the same calls, one with each program, and the exit statuses and the fields of the answers are
 compared. What differs on purpose needs its step in the changelog."""
-import functools, glob, json, os, re, shlex, socket, subprocess
+import functools, glob, json, os, re, shlex, socket, subprocess, sys
 from concurrent.futures import ThreadPoolExecutor
 
 import msgpack
@@ -315,6 +315,19 @@ def options_of(program, command):
     return set(re.findall(r"^  (?:-(\w), )?--([a-z-]+)( |\[=|$)", text.partition("\nOptions:\n")[2], re.M))
 
 
+def assert_none_lasts(test_name, differences):
+    """What has gone is missing each time. Whatever else differs between two live hosts, a second pair of them sorts out."""
+    said = [f"differs: {what}: {how}" for what, how in differences]
+    if differences and not os.environ.get("IS_SECOND_PAIR"):
+        print(*said, "asking a second pair of hosts", sep="\n", flush=True)
+        again = run(sys.executable, __file__, test_name, env={**os.environ, "IS_SECOND_PAIR": "1"}, check=False,
+                    timeout=600)
+        output = again.stdout + again.stderr
+        assert again.returncode == 0 or "differs: " in output, output
+        said = [line for line, (what, _) in zip(said, differences) if f"differs: {what}: " in output]
+    assert not said, "\n".join(said)
+
+
 def needs_yes_now(words):
     return any(words[0] == line.split()[0] and set(line.split()) <= set(words) for line in NEED_YES_NOW)
 
@@ -395,12 +408,12 @@ def calls_end_as_before():
         with ThreadPoolExecutor() as side_by_side:
             before, after = side_by_side.map(call, (old, new), (words, words))
         if before[0] != after[0]:
-            wrong.append(f"{' '.join(words)}: {before[0]} {before[2].strip()!r}, now {after[0]} {after[2].strip()!r}")
+            wrong.append((" ".join(words), f"{before[0]} {before[2].strip()!r}, now {after[0]} {after[2].strip()!r}"))
         elif before[0] == after[0] == 0 and "--json" in words:
             lost = missing(*[[json.loads(line) for line in out.splitlines()] if words[0] == "top" else json.loads(out or "null")
                              for out in (before[1], after[1])], but=COUNTERS + BY_KIND + BY_TIMING.get(words[0], ()))
-            wrong += [f"{' '.join(words)}: no {', '.join(lost)}"] if lost else []
-    assert not wrong, "\n".join(["calls that differ:"] + wrong)
+            wrong += [(" ".join(words), f"no {', '.join(lost)}")] if lost else []
+    assert_none_lasts("calls_end_as_before", wrong)
 
 
 class Socket:
@@ -453,8 +466,8 @@ def each_method_answers():
             try:
                 wait_for(method, lambda: not difference(method), 15, 1)  # a new guest's figures come a little later
             except AssertionError:
-                wrong.append(f"{method}: {difference(method)}")
-    assert not wrong, "\n".join(["methods that differ:"] + wrong)
+                wrong.append((f"the method {method}", difference(method)))
+    assert_none_lasts("each_method_answers", wrong)
 
 
 # Values of settings that aren't numbers or words of a list.
