@@ -16,8 +16,9 @@
 
 #include "peer/base/err.h"
 
-#define SEQ   1
-#define REPLY 32768 /* what the kernel recommends for a dump */
+#define SEQ        1
+#define DUMP_TRIES 10
+#define REPLY      32768 /* what the kernel recommends for a dump */
 
 struct mnl_socket *agent_netlink_send(int bus, const void *request, size_t len)
 {
@@ -131,12 +132,15 @@ int agent_links_read(struct agent_links *l)
 {
     _Alignas(struct nlmsghdr) char buffer[128];
     struct nlmsghdr *h = message(buffer, RTM_GETLINK, 0);
-    int err;
+    int err = EINTR;
 
     h->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
     mnl_attr_put_u32(h, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
-    l->n = 0;
-    err = agent_netlink_ask(NETLINK_ROUTE, h, on_link, l);
+    /* The kernel marks a list as interrupted if an interface has come or gone meanwhile. */
+    for (unsigned i = 0; i < DUMP_TRIES && err == EINTR; i++) {
+        l->n = 0;
+        err = agent_netlink_ask(NETLINK_ROUTE, h, on_link, l);
+    }
     return err == ENOMEM ? VI_ENOMEM : err ? VI_EIO : 0;
 }
 
