@@ -3,10 +3,10 @@
 
 #include <math.h>
 
-#include "policy/host/job/served.h"
-
-#define LEAST_ABROAD 0.65 /* of their demand */
-#define CLEARLY      1.2
+#define LEAST_ABROAD    0.65 /* of their demand */
+#define CLEARLY         1.2
+#define IDLE_GUESTS_PCT 50.0 /* so much sharing decides nothing */
+#define TRIFLE          0.01 /* of a guest's work */
 
 double place_claimed_pct(const struct policy_load *l)
 {
@@ -15,12 +15,18 @@ double place_claimed_pct(const struct policy_load *l)
 
 struct place_host place_host_of(const struct policy_load *l)
 {
+    struct served_cores cores = served_cores_of(l);
+
+    cores.own_pct += IDLE_GUESTS_PCT;
     return (struct place_host){.total_kb = l->total_kb,
                                .free_kb = l->free_kb,
                                .capacity_pct = l->capacity_pct,
                                .claimed_pct = place_claimed_pct(l),
                                .speed = l->speed,
-                               .yielding_pct = l->yielding_pct};
+                               .yielding_pct = l->yielding_pct,
+                               .cores = cores,
+                               .node_cores = l->node_cores,
+                               .node_free_kb = l->node_free_kb};
 }
 
 static double claimed_with(const struct place_guest *g, const struct place_host *h)
@@ -37,19 +43,47 @@ static double utilisation_with(const struct place_guest *g, const struct place_h
                 claimed_with(g, h) / fmax(h->capacity_pct, 1));
 }
 
-static double served_with(const struct place_guest *g, const struct place_host *h)
+static double pace_at(const struct place_host *h, double demand_pct)
 {
-    return served_part(served_limit_pct(h->capacity_pct), claimed_with(g, h));
+    return served_part(served_limit_pct(h->capacity_pct), demand_pct) *
+           served_sharing(&h->cores, demand_pct);
+}
+
+/* What the host would do more, as a part of the guest's demand: its pace, less its neighbours'
+ * loss. */
+static double work_added(const struct place_guest *g, const struct place_host *h)
+{
+    double own_pct = 100.0 * fmax(g->vcpus, 1), all_pct = claimed_with(g, h);
+    double others_pct = all_pct - own_pct;
+
+    return (all_pct * pace_at(h, all_pct) - others_pct * pace_at(h, others_pct)) / own_pct;
+}
+
+/* libxl puts each guest on the emptiest node. */
+static bool fits_one_node(const struct place_guest *g, const struct place_host *h)
+{
+    if (!h->node_cores)
+        return true;
+
+    double nodes = fmax(1, floor(h->cores.own_pct / 100 / h->node_cores + 0.5));
+    double on_that_node = floor(h->planned / nodes) + 1;
+    return g->vcpus <= h->node_cores && on_that_node * (double)g->kb <= (double)h->node_free_kb;
 }
 
 bool place_is_better(const struct place_guest *g, const struct place_host *a,
                      const struct place_host *b)
 {
-    double on_a = served_with(g, a) * served_speed(a->speed, b->speed), on_b = served_with(g, b);
+    double faster = served_speed(a->speed, b->speed);
+    double more = work_added(g, a) * faster - work_added(g, b);
+    double on_a = pace_at(a, claimed_with(g, a)) * faster, on_b = pace_at(b, claimed_with(g, b));
     double used_a = utilisation_with(g, a), used_b = utilisation_with(g, b);
 
+    if (fabs(more) > TRIFLE)
+        return more > 0;
     if (on_a > on_b || on_a < on_b)
         return on_a > on_b;
+    if (fits_one_node(g, a) != fits_one_node(g, b))
+        return fits_one_node(g, a);
     if (used_a < used_b || used_a > used_b)
         return used_a < used_b;
     return a->planned < b->planned;
@@ -59,7 +93,7 @@ bool place_is_better(const struct place_guest *g, const struct place_host *a,
 
 static double served_as_own(const struct place_guest *g, const struct place_host *h)
 {
-    return served_part(served_limit_pct(h->capacity_pct), claimed_with(g, h) - h->yielding_pct);
+    return pace_at(h, claimed_with(g, h) - h->yielding_pct);
 }
 
 static double served_as_visitor(const struct place_guest *g, const struct place_host *h)
@@ -67,7 +101,8 @@ static double served_as_visitor(const struct place_guest *g, const struct place_
     double yielding_pct = h->yielding_pct + claimed_with(g, h) - h->claimed_pct;
 
     return served_leftover(served_limit_pct(h->capacity_pct), claimed_with(g, h), yielding_pct,
-                           SERVED_VISITORS);
+                           SERVED_VISITORS) *
+           served_sharing(&h->cores, claimed_with(g, h));
 }
 
 typedef double served_fn(const struct place_guest *g, const struct place_host *h);
@@ -98,7 +133,7 @@ struct place_home place_at_home(const struct place_guest *g, unsigned guests,
     uint32_t speed = 0;
 
     for (const struct place_host *h = home->host; h < home->host + home->n; h++)
-        speed = h->speed > speed ? h->speed : speed;
+        speed = served_faster(speed, h->speed);
     return (struct place_home){slowest_on(g, guests, *home, speed, served_as_own), speed};
 }
 

@@ -5,6 +5,7 @@
 
 #include "policy/host/host.h"
 #include "policy/host/job/blocks.h"
+#include "policy/host/job/served.h"
 
 #define PLACE_HOSTS 64
 
@@ -20,6 +21,9 @@ struct place_host {
     uint32_t speed;      /* as in struct policy_load */
     unsigned planned;    /* guests of the same command that it is to get */
     double yielding_pct; /* what other domains' guests want of `claimed_pct`, and would give up */
+    struct served_cores cores;
+    uint32_t node_cores; /* as in struct policy_load */
+    uint64_t node_free_kb;
 };
 
 /* Returns the CPU that a host's guests want, or may soon want. */

@@ -138,7 +138,11 @@ struct hv_guest {
     /* Xen's credit2 scheduler: the default weight is 256; cap is in percent of one CPU, 0 for no
      * cap */
     uint32_t weight, cap;
-    bool parked; /* HV_SET_PARKED, whose cap isn't `cap` */
+    bool parked;    /* HV_SET_PARKED, whose cap isn't `cap` */
+    bool is_spread; /* HV_SET_SPREAD */
+    /* How many CPUs its operator lets its most confined vCPU use. 0: all, or it was never busy. */
+    uint32_t cpus;
+    bool has_whole_pool; /* those are its CPU pool's, and no affinity narrows them */
     /* The memory and the weight that its operator gave it: by its configuration, or later with
      * `xl`. set_memory and set_sched don't change them. */
     uint64_t own_kb;
@@ -178,7 +182,14 @@ struct hv_host {
     char version[32];
     uint32_t cpus, cores;       /* each thread of a core is a CPU; cores is 0 if it isn't known */
     uint32_t cpu_mhz;           /* the nominal clock rate; 0: not known */
+    uint8_t cpu_kind;           /* the same for CPUs of one model; 0: not known */
     uint64_t total_kb, free_kb; /* free_kb is given to no domain */
+    /* The most cores, and the most free memory, that one NUMA node has. Zeros: there is one node.
+     */
+    uint32_t node_cores;
+    uint64_t node_free_kb;
+    bool has_runqueues; /* several, so that HV_SET_SPREAD has an effect */
+    bool needs_tables;  /* a new guest takes hv_tables_kb() beside its memory */
     uint64_t dom0_kb;
     uint32_t dom0_vcpus;                   /* 0: not known */
     uint64_t dom0_cpu_ns;                  /* as cpu_time_ns of a guest */
@@ -189,6 +200,12 @@ struct hv_host {
     struct hv_tsc tsc;
     struct io_host io;
 };
+
+/* What libxl asks for: a MiB for each vCPU, 4 KiB for each MiB of the maximum, and 2 MiB more. */
+static inline uint64_t hv_tables_kb(uint32_t vcpus, uint64_t max_kb)
+{
+    return 1024 * (uint64_t)vcpus + max_kb / 256 + 2048;
+}
 
 /* Without `dom0_mem=`, Xen keeps at most a sixteenth of the memory from dom0, and a 512th more for
  * an IOMMU. `xl` then shrinks dom0 for each guest, so it keeps nearly all that no guest has. */
@@ -310,7 +327,10 @@ enum hv_setting {
     /* A cap in percent of one CPU, which hides the guest's own; 0 lifts it. It is a lease that ends
      * when the peer stops acting, and with the domain. It also ends when the guest must suspend,
      * shut down or freeze. VI_EAGAIN: it is doing that, for HV_AWAKE_LASTS at most. */
-    HV_SET_PARKED
+    HV_SET_PARKED,
+    /* 1: its busy vCPUs may be pinned to cores (xen/pinning.h); 0 undoes that. It is a lease, too.
+     */
+    HV_SET_SPREAD
 };
 
 #define HV_LEAVING_LASTS (3 * VI_SEC)
@@ -483,8 +503,8 @@ struct hypervisor_ops {
      * agent's fence asks for that, so `remote` has NULL. */
     int (*flush)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
                  void *arg);
-    /* Guests are parked and offered memory only while the peer acts, and its offers go with it.
-     * This takes effect inside the call. Only the agent tells it, so `remote` has NULL. */
+    /* Guests are parked, spread and offered memory only while the peer acts, and its offers go with
+     * it. This takes effect inside the call. Only the agent tells it, so `remote` has NULL. */
     void (*peer)(struct hypervisor *h, enum hv_peer peer);
     /* Ends all operations (their `done` gets VI_ECANCELED) and frees h. The guests stay. */
     void (*close)(struct hypervisor *h);

@@ -41,7 +41,7 @@ static double wanted_pct(const struct envmoves *s, vi_time now, const struct env
     return fmax(abroad->pct, is_new ? t->is.claims_pct : 0);
 }
 
-/* Without moving any other guest, and with each one in its range. */
+/* Without moving any other guest, with each one in its range, and a job on cores of its own. */
 static bool fits(const struct envmoves *s, const struct envmove_look *k,
                  const struct envmove_tally *need, double all_pct)
 {
@@ -50,9 +50,12 @@ static bool fits(const struct envmoves *s, const struct envmove_look *k,
     double pct =
         fmax(fmin(policy_level(each_pct, s->cfg.range_high), envmove_largest_pct(k)), 0.01);
     double places = 0, free_kb = 0, free_pct = 0;
+    bool is_job = need->busy_pct > 0 || all_pct > need->pct;
 
     for (const struct envmove_seen *h = k->seen; h < k->seen + k->n_hosts; h++) {
-        double room_pct = h->free_pct + served_limit_pct(h->capacity_pct) - h->capacity_pct;
+        bool wants_cores = is_job && h->cores.own_pct < h->cores.all_pct && pct <= h->cores.own_pct;
+        double usable_pct = wants_cores ? h->cores.own_pct : h->capacity_pct;
+        double room_pct = h->free_pct + served_limit_pct(usable_pct) - h->capacity_pct;
 
         places += fmax(floor(fmin((double)h->free_kb / kb, room_pct / pct)), 0);
         free_kb += (double)h->free_kb;

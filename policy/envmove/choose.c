@@ -60,8 +60,7 @@ static void add(struct envmove_choice *c, const struct envmove_guest *g,
     l->busy_pct += g->busy_pct;
     c->visits |= g->visit.is;
     c->age = g->age > c->age ? g->age : c->age;
-    if (h->speed && (!c->speed || h->speed < c->speed))
-        c->speed = h->speed;
+    c->speed = served_slower(c->speed, envmove_speed_with(h, 0));
 }
 
 static unsigned gather(struct envmove_choice *all, struct hosts hosts)

@@ -25,6 +25,7 @@
 #include "peer/base/id.h"
 #include "peer/base/rng.h"
 #include "policy/host/host.h"
+#include "policy/host/job/served.h"
 
 /* Most guests of one move. The policy leaves an environment with more; after an order they follow
  * in another move. */
@@ -99,7 +100,9 @@ struct envmove_guest {
 struct envmove_seen {
     uint64_t total_kb; /* memory for guests */
     double capacity_pct;
-    uint32_t speed; /* isn't sent: who has asked takes it from the host's summary */
+    /* These two aren't sent: who has asked takes them from the host's summary. */
+    uint32_t speed;
+    struct served_cores cores;
     /* What is left after all that its guests should have, and everything that is promised, leases
      * included. < 0: the host is short. */
     int64_t free_kb;
@@ -130,8 +133,8 @@ struct envmove_hooks {
      * those with the most room. */
     unsigned (*hosts)(void *arg, const struct vi_id *env, const struct vi_id *home,
                       struct vi_id *out, unsigned most);
-    /* The speed of a host of our domain, as in struct policy_load. NULL: all are alike. */
-    uint32_t (*speed)(void *arg, const struct vi_id *host);
+    /* The summary of a host of our domain. NULL: all are alike, and have no threads. */
+    bool (*load)(void *arg, const struct vi_id *host, struct policy_load *out);
     /* Lists domains where the environment may find this much room, the best ones first. */
     unsigned (*domains)(void *arg, const struct vi_id *env, uint64_t kb, double pct,
                         struct vi_id *out, unsigned most);
@@ -420,6 +423,9 @@ struct envmove_load {
 
 /* The demand of a host's listed visitors that gives way to the domain's own guests. */
 double envmove_yielding_pct(const struct envmove_seen *h);
+/* The rate in MHz that a vCPU has on that host with so much more demand, less what sharing takes.
+ */
+uint32_t envmove_speed_with(const struct envmove_seen *h, double more_pct);
 /* The part of its demand that a guest of that host gets. */
 double envmove_served(const struct envmove_seen *h, const struct envmove_guest *g);
 

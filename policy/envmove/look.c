@@ -175,6 +175,16 @@ static void answer(struct envmoves *s, vi_time now, const struct vi_id *from,
     envmove_send(s, now, from, &a);
 }
 
+static void add_summary(const struct envmoves *s, const struct vi_id *host, struct envmove_seen *h)
+{
+    struct policy_load load;
+
+    if (s->cfg.hooks.load && s->cfg.hooks.load(s->cfg.hooks.arg, host, &load)) {
+        h->speed = load.speed;
+        h->cores = served_cores_of(&load);
+    }
+}
+
 void envmove_look_message(struct envmoves *s, vi_time now, const struct vi_id *from,
                           const struct envmove_msg *m)
 {
@@ -191,8 +201,7 @@ void envmove_look_message(struct envmoves *s, vi_time now, const struct vi_id *f
             if (vi_id_equal(&k->host[h], from) && !k->answered[h]) {
                 k->answered[h] = true;
                 k->seen[h] = m->seen;
-                k->seen[h].speed =
-                    s->cfg.hooks.speed ? s->cfg.hooks.speed(s->cfg.hooks.arg, from) : 0;
+                add_summary(s, from, &k->seen[h]);
             }
             left += !k->answered[h];
         }
@@ -270,7 +279,17 @@ struct may {
     vi_time now;
     const struct envmove_seen *seen;
     unsigned n_seen;
+    bool only_jobs;
 };
+
+static bool computes(const struct may *m, const struct vi_id *env)
+{
+    for (const struct envmove_seen *h = m->seen; h < m->seen + m->n_seen; h++)
+        for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++)
+            if (g->busy_pct > 0 && vi_id_equal(&g->env, env))
+                return true;
+    return false;
+}
 
 static bool must_cool_down(const struct may *m, const struct vi_id *env)
 {
@@ -285,8 +304,8 @@ static bool may_leave(void *arg, const struct vi_id *env)
 {
     struct may *m = arg;
     struct vi_id domain;
-    return !must_cool_down(m, env) && !envmove_lead_busy(m->s, env) &&
-           !envmove_has_turn(m->s, env) &&
+    return (!m->only_jobs || computes(m, env)) && !must_cool_down(m, env) &&
+           !envmove_lead_busy(m->s, env) && !envmove_has_turn(m->s, env) &&
            m->s->cfg.hooks.domains(m->s->cfg.hooks.arg, env, 0, 0, &domain, 1) > 0;
 }
 
@@ -402,6 +421,29 @@ static void watch_for_new_room(struct envmoves *s, vi_time now)
         s->look_early = !room_is_heard_of(s);
 }
 
+/* If no host lacks anything, a job may still leave for cores of its own. Each host then counts with
+ * the work that its cores do. Returns whether that has changed any. */
+static bool count_only_cores(struct envmove_seen *seen, unsigned n)
+{
+    bool has_changed = false;
+
+    for (const struct envmove_seen *h = seen; h < seen + n; h++)
+        if (h->free_kb < 0 || h->capacity_pct - h->free_pct > served_limit_pct(h->capacity_pct))
+            return false;
+    for (struct envmove_seen *h = seen; h < seen + n; h++) {
+        double demand_pct = h->capacity_pct - h->free_pct;
+        double work_pct = fmin(demand_pct, h->capacity_pct) * served_sharing(&h->cores, demand_pct);
+        if (h->cores.own_pct >= h->cores.all_pct)
+            continue;
+
+        h->capacity_pct = fmax(h->cores.own_pct, work_pct);
+        h->free_pct = h->capacity_pct - demand_pct;
+        h->cores = (struct served_cores){0};
+        has_changed = true;
+    }
+    return has_changed;
+}
+
 void envmove_decide_tick(struct envmoves *s, vi_time now)
 {
     struct envmove_look *k;
@@ -423,7 +465,7 @@ void envmove_decide_tick(struct envmoves *s, vi_time now)
         if (k->answered[i])
             seen[n++] = seen[i];
 
-    struct may may = {s, now, seen, n};
+    struct may may = {s, now, seen, n, count_only_cores(seen, n)};
     struct envmove_config cfg = s->cfg;
     cfg.horizon = horizon(s);
     s->n_choices = envmove_choose(&cfg, seen, n, may_leave, &may, s->choice, ENVMOVE_CHOICES);

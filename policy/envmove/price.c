@@ -17,6 +17,13 @@ double envmove_yielding_pct(const struct envmove_seen *h)
     return sum;
 }
 
+uint32_t envmove_speed_with(const struct envmove_seen *h, double more_pct)
+{
+    double demand_pct = h->capacity_pct - h->free_pct + more_pct;
+
+    return (uint32_t)lround(served_mhz(h->speed) * served_sharing(&h->cores, demand_pct));
+}
+
 double envmove_served(const struct envmove_seen *h, const struct envmove_guest *g)
 {
     if (g->visit.is)

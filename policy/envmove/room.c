@@ -217,12 +217,17 @@ static void keep_neighbours(struct envmove_plan *plan, const struct envmove_item
     place_in_blocks(plan->place, n);
 }
 
-static uint32_t slowest_place(const struct envmove_room *r, const struct envmove_bin *bins)
+static uint32_t slowest_place(const struct envmove_room *r, const struct envmove_look *k)
 {
     uint32_t least = 0;
-    for (unsigned i = 0; i < r->plan.n; i++) {
-        uint32_t speed = bins[r->shifts.place[i]].speed;
-        least = speed && (!least || speed < least) ? speed : least;
+
+    for (unsigned h = 0; h < k->n_hosts; h++) {
+        double pct = 0;
+
+        for (unsigned i = 0; i < r->plan.n; i++)
+            pct += vi_id_equal(&r->place[i].host, &k->host[h]) ? r->plan.g[i].pct : 0;
+        if (pct > 0)
+            least = served_slower(least, envmove_speed_with(&k->seen[h], pct));
     }
     return least < ENVMOVE_VERSION_MOST ? least : ENVMOVE_VERSION_MOST;
 }
@@ -316,7 +321,7 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
     memset(r->place, 0, sizeof r->place);
     for (unsigned i = 0; i < r->plan.n; i++)
         r->place[i].host = r->bins[r->shifts.place[i]];
-    r->speed = slowest_place(r, bins);
+    r->speed = slowest_place(r, k);
     memset(r->shifted, 0, sizeof r->shifted);
     r->shift_failed = false;
     (void)budget(s, now, &r->domain, r->shifts.n_shifts);

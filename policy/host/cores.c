@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "policy/host/job/job.h"
 #include "policy/host/job/served.h"
 #include "policy/host/payoff.h"
 
@@ -12,35 +13,13 @@
 /* The part of a guest's demand that must get cores of its own. Less may be the noise of two hosts
  * that are equally full. */
 #define LEAST_PART 0.25
-
-/* The capacity leaves out dom0's CPUs, which may be whole cores. */
-static double guests_cores(const struct policy_load *l)
-{
-    double cpus = l->capacity_pct / 100, threads_of_core = fmax(1, ceil(cpus / l->cores));
-
-    return ceil(cpus / threads_of_core);
-}
-
-/* A host that doesn't tell is taken to be like ours. */
-double cores_unshared_pct(const struct policy *p, const struct policy_load *l)
-{
-    if (l->cores)
-        return fmin(l->capacity_pct, 100 * guests_cores(l));
-    if (p->load.cores && p->load.cores < p->cpus)
-        return l->capacity_pct * p->load.cores / p->cpus;
-    return l->capacity_pct;
-}
-
-double cores_throughput_pct(const struct policy *p, const struct policy_load *l)
-{
-    return l->capacity_pct - (1 - p->cfg.smt_yield) * (l->capacity_pct - cores_unshared_pct(p, l));
-}
+#define HELD_BACK  0.8 /* of a core's work; with less, a job is worth a look at other domains */
 
 /* The demand here that runs on further threads. */
 static double sharing_pct(const struct policy *p)
 {
     return fmax(0,
-                fmin(p->load.demand_pct, p->load.capacity_pct) - cores_unshared_pct(p, &p->load));
+                fmin(p->load.demand_pct, p->load.capacity_pct) - served_cores_of(&p->load).own_pct);
 }
 
 void cores_watch(struct policy *p)
@@ -51,19 +30,42 @@ void cores_watch(struct policy *p)
         p->cores_shared_for /= 2;
 }
 
+/* An ordinary server's load comes and goes, so it only leaves for what lasts on both hosts. */
+static bool is_steady(const struct policy *p, const struct guest_state *g)
+{
+    return g->saturated_for >= PATIENCE * p->cfg.period || job_guests(g) > 1;
+}
+
+/* In percent of a core here: how much more both hosts do together if the guest goes there. */
+static double more_work_pct(const struct policy *p, const struct guest_state *g,
+                            const struct policy_load *there)
+{
+    double here_pct = p->load.demand_pct, own_pct = g->demand_pct;
+    double there_pct = fmax(there->demand_pct, there->lasting_known ? there->lasting_pct : 0);
+
+    if (!is_steady(p, g)) {
+        here_pct = fmin(here_pct, p->load.lasting_pct);
+        own_pct = fmin(own_pct, g->lasting_pct);
+        there_pct += there->spread_pct;
+    }
+
+    double lost =
+        served_work_pct(&p->load, here_pct) - served_work_pct(&p->load, here_pct - own_pct);
+    double won = served_work_pct(there, there_pct + own_pct) - served_work_pct(there, there_pct);
+    return won * served_speed(there->speed, p->load.speed) - lost;
+}
+
 /* In CPU seconds. Sharing is expected to go on for as long as it has lasted. */
 static double gain(const struct policy *p, const struct guest_state *g, const struct vi_id *host,
                    const struct policy_load *there)
 {
-    double busy = fmax(there->demand_pct, there->lasting_known ? there->lasting_pct : 0);
-    double idle = fmax(0, cores_unshared_pct(p, there) - busy);
-    double freed = fmin(g->demand_pct, sharing_pct(p)) - fmax(0, g->demand_pct - idle);
+    double more_pct = more_work_pct(p, g, there), loss = 1 - p->cfg.smt_yield;
 
-    if (freed <= LEAST_PART * g->demand_pct || served_speed(there->speed, p->load.speed) < 1)
+    if (loss <= 0 || more_pct <= LEAST_PART * loss * g->demand_pct)
         return 0;
 
     double seconds = (double)p->cores_shared_for / VI_SEC - payoff_seconds(p, g, host);
-    return (1 - p->cfg.smt_yield) * freed / 100 * seconds - payoff_clock_loss(p, g, host) -
+    return more_pct / 100 * seconds - payoff_clock_loss(p, g, host) -
            payoff_parting_loss(p, g, host, fmax(0, seconds));
 }
 
@@ -72,6 +74,15 @@ const char *cores_unfit(const struct policy *p, const struct guest_state *g,
 {
     return gain(p, g, host, there) > payoff_precaution_cost(p, g) ? NULL
                                                                   : "it has too few idle cores";
+}
+
+bool cores_hold_back(const struct policy *p, const struct guest_state *g)
+{
+    const struct served_cores cores = served_cores_of(&p->load);
+
+    return p->cfg.automatic && !p->cfg.pack && !g->in.has_turn &&
+           p->cores_shared_for >= p->cfg.horizon && g->saturated_for >= p->cfg.horizon &&
+           served_sharing(&cores, p->load.demand_pct) < HELD_BACK;
 }
 
 static double best_gain(struct policy *p, vi_time now, const struct guest_state *g)

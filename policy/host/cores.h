@@ -8,10 +8,6 @@
 
 #define CORES_REASON "idle cores: it shares its cores here"
 
-/* A host's capacity, in which each further thread of a core counts by its yield. */
-double cores_throughput_pct(const struct policy *p, const struct policy_load *l);
-/* The demand up to which none of its cores is shared. */
-double cores_unshared_pct(const struct policy *p, const struct policy_load *l);
 /* Counts a full evaluation. */
 void cores_watch(struct policy *p);
 /* Asks for room for the guest that would gain most from another host's idle cores. */
@@ -19,5 +15,7 @@ void cores_consider(struct policy *p, vi_time now);
 /* Returns NULL, or why a migration for CORES_REASON doesn't pay with that host. */
 const char *cores_unfit(const struct policy *p, const struct guest_state *g,
                         const struct vi_id *host, const struct policy_load *there);
+/* Has this guest lost much of its pace for so long that no host of the domain seems to help? */
+bool cores_hold_back(const struct policy *p, const struct guest_state *g);
 
 #endif

@@ -12,6 +12,7 @@
 #include "policy/host/job/served.h"
 #include "policy/host/job/speed.h"
 #include "policy/host/payoff.h"
+#include "policy/host/stranded.h"
 
 #define PROBE_TIME (5 * VI_SEC)
 #define SMALLER    0.9
@@ -158,7 +159,7 @@ static double gain_there(const struct policy *p, const struct guest_state *g,
 static double speed_loss(const struct policy *p, const struct guest_state *g,
                          const struct policy_load *there)
 {
-    double slower = fmax(0, 1 - served_speed(there->speed, p->load.speed));
+    double slower = fmax(0, 1 - compare_pace(p, g, there));
 
     if (!job_is_busy(g))
         return 0;
@@ -180,11 +181,22 @@ static const char *io_unfit(const struct policy *p, const struct guest_state *g,
     return policy_io_unfit(p, g, &l, c->mends);
 }
 
+/* `together` gives way to a shortage, so a guest that crowded for it would leave again. */
+static bool mends_firm_rule(const struct choosing *c)
+{
+    return !strncmp(c->mends, "rule ", strlen("rule ")) &&
+           !strstr(c->mends, policy_rule_kind_text(POLICY_RULE_TOGETHER));
+}
+
 /* Returns NULL if the migration that is being decided pays with that host, or why it doesn't. */
 static const char *pays_not(const struct policy *p, const struct guest_state *g,
                             const struct vi_id *host, const struct policy_load *there)
 {
     const struct choosing *c = &p->choosing;
+    bool must_leave = mends_firm_rule(c) || (g->short_kb && !g->short_ahead);
+    if (!must_leave && compare_is_narrow(p, g, there))
+        return "it has fewer CPUs than the guest has vCPUs";
+
     const char *busy = io_unfit(p, g, there);
     if (!busy && !strcmp(c->mends, CORES_REASON))
         return cores_unfit(p, g, host, there);
@@ -247,13 +259,6 @@ static unsigned first_to_ask(const struct policy *p, const struct guest_state *g
         }
     }
     return first;
-}
-
-/* `together` gives way to a shortage, so a guest that crowded for it would leave again. */
-static bool mends_firm_rule(const struct choosing *c)
-{
-    return !strncmp(c->mends, "rule ", strlen("rule ")) &&
-           !strstr(c->mends, policy_rule_kind_text(POLICY_RULE_TOGETHER));
 }
 
 /* If no host keeps the guest in its range, one will do that mends its rule, or where it gets more
@@ -362,6 +367,8 @@ static const char *reason(struct policy *p, const struct guest_state *g)
         return "this host can't give it the memory that it needs";
     if (p->load.demand_pct > capacity_obtainable(p))
         return "this host can't give its guests the CPU that they want";
+    if (stranded_is(g))
+        return "it waits for a CPU here, although some are idle";
     if (hungry && !p->choosing.precaution)
         return hungry->short_ahead ? "this host will be short of memory before long"
                                    : "another guest here needs its memory";

@@ -38,7 +38,7 @@ static void look_again(struct policy *p, vi_time now)
 
 static void note_look(struct policy *p, double part)
 {
-    p->cpu_short = p->cpu_short << 1 | (part > SHORT);
+    p->cpu_short = p->cpu_short << 1 | (part > SHORT || p->stranded.wait_pct > 0);
     if (part > TWICE)
         p->cpu_short = p->cpu_short << 1 | 1;
 }

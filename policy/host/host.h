@@ -101,6 +101,8 @@ struct policy_guest {
     uint32_t domid, vcpus, weight;
     uint32_t own_weight;         /* its operator's, at least 1 */
     uint32_t cap;                /* in percent of one CPU; 0: none */
+    uint32_t cpus;               /* that it may use; 0: all, or not known */
+    bool has_whole_pool;         /* those are its CPU pool's, and no affinity narrows them */
     uint64_t cpu_time_ns;        /* since the guest started */
     uint64_t steal_ms;           /* the same: how long its vCPUs have waited, as dom0 saw it */
     uint64_t io_bytes[IO_KINDS]; /* the same */
@@ -163,11 +165,13 @@ struct policy_failover {
 };
 
 struct policy_snapshot {
-    vi_time at;           /* when the counters were read; 0: now */
-    vi_time asked_at;     /* targets that were set since then may not show yet; 0: all do */
-    uint32_t cpus, cores; /* each thread is a CPU; cores is 0 if it isn't known */
-    uint32_t dom0_vcpus;  /* 0: not known */
-    uint32_t speed;       /* see struct policy_load */
+    vi_time at;                 /* when the counters were read; 0: now */
+    vi_time asked_at;           /* targets that were set since then may not show yet; 0: all do */
+    uint32_t cpus, cores;       /* each thread is a CPU; cores is 0 if it isn't known */
+    uint32_t dom0_vcpus;        /* 0: not known */
+    bool has_runqueues;         /* Xen has several */
+    uint32_t speed, node_cores; /* see struct policy_load */
+    uint64_t node_free_kb;
     uint64_t dom0_cpu_ns; /* the CPU time that dom0 has used until `at`; 0: not known */
     uint64_t total_kb, free_kb, dom0_kb;
     struct io_host io;
@@ -225,8 +229,13 @@ struct policy_load {
     /* What guests get of its CPU, and its time stamp counter, as the owner encodes them
      * (xen/cpu.h). The policy only passes them on. 0: not known. */
     uint64_t cpu, tsc;
-    uint32_t cores; /* 0: not known */
-    uint32_t speed; /* of each CPU, in MHz; 0: not known, so it counts as equal to any other */
+    /* What job/served.h makes its model of. 0: not known. */
+    uint32_t cores, speed;
+    uint32_t yield_pct; /* its `smt-yield` */
+    /* The most cores, and the most free memory, that one NUMA node has. 0 cores: there is one node.
+     */
+    uint32_t node_cores;
+    uint64_t node_free_kb;
     /* CPU that isn't wanted yet, but may soon be: of idle vCPUs, and of guests that are arriving.
      */
     double dormant_pct;
@@ -487,6 +496,18 @@ struct policy_shortage {
 /* Has the policy failed for a while to relieve this host? The texts are valid until the next step.
  */
 bool policy_unrelieved(const struct policy *p, struct policy_shortage *out);
+
+/* A guest that has long waited for a CPU beside idle ones (policy/host/stranded.h). */
+struct policy_stranded {
+    const char *guest, *remedy;
+    double served; /* the part of its demand that it gets */
+    char cause[64];
+};
+/* Is this one such a guest? NULL asks for any. The texts are valid until the next step. */
+bool policy_stranded(const struct policy *p, const struct vi_id *guest,
+                     struct policy_stranded *out);
+/* The idle CPU that a further guest may not get either. */
+double policy_barred_pct(const struct policy *p);
 
 /* ---- an environment's moves of the last hour (policy/host/budget.c) -------------------------- */
 

@@ -182,7 +182,8 @@ struct guest_state {
     double runnable_pct;       /* its demand without regard to its cap */
     double recent_pct[RECENT]; /* CPU demand of recent evaluations, the latest first */
     unsigned n_recent;
-    vi_time saturated_for;           /* how long it has wanted all its vCPUs */
+    unsigned waited;       /* stranded.c: evaluations in which it has waited beside idle CPUs */
+    vi_time saturated_for; /* how long it has wanted all its vCPUs */
     double lasting_pct, lasting_var; /* its parts of the mean and variance of the host's forecast */
     struct guest_history history;
     /* Its demand since it became unusual, and its history until then. */
@@ -281,6 +282,12 @@ struct shortage {
     vi_time lasted, rested;
 };
 
+struct stranded {
+    double wait_pct, barred_pct;
+    struct vi_id guest; /* that people are told of, with what it got then */
+    double served;
+};
+
 struct obstacle {
     struct vi_id guest;
     enum policy_obstacle kind;
@@ -346,6 +353,7 @@ struct policy {
     vi_time weighed_by;   /* cpu.c: `at` of the last snapshot */
     unsigned next_weight; /* cpu.c: whose turn it is, if not all weights could be changed */
     uint32_t cpus, dom0_vcpus;
+    bool has_runqueues;
     unsigned n_envs;
     struct policy_env envs[POLICY_ENVS];
     /* looked: how many hosts were requested in this step; 0: none yet */
@@ -368,6 +376,7 @@ struct policy {
     vi_time spare_since; /* from then on all its guests have fitted elsewhere; 0: they don't */
     struct shortage shortage[SHORTAGE_KINDS];
     struct obstacle obstacle;
+    struct stranded stranded;
     vi_time leaving_for;         /* how long guests have been leaving; 0: none is */
     enum shortage_kind relieves; /* whose age counts for the latest choice; SHORTAGE_KINDS: none */
     struct choosing choosing;
@@ -602,7 +611,8 @@ const char *policy_rather_stays(struct policy *p, vi_time now, const struct gues
 const struct vi_id *policy_only_to(const struct guest_state *g);
 #define POLICY_NOT_STANDBY                                                                         \
     "it is protected, and keeps its second copy only if it goes to its standby"
-/* For a drain or an order without a host, the lowest wins: its standby, or the least utilised. */
+/* For a drain or an order without a host, the lowest wins: its standby, or the least utilised of
+ * the hosts that have a CPU for each of its vCPUs. */
 double policy_order_rank(const struct guest_state *g, const struct policy_peer *q,
                          const struct policy_needs *n);
 /* Would it find its disks on that host? NULL stands for the host to which balancing may send it. */

@@ -7,6 +7,7 @@
 #include "policy/host/job/gather.h"
 #include "policy/host/job/speed.h"
 #include "policy/host/payoff.h"
+#include "policy/host/stranded.h"
 #include "policy/host/visitors.h"
 
 #define SOON (8 * VI_SEC) /* after a refusal that is no failure */
@@ -83,6 +84,8 @@ const char *policy_rather_stays(struct policy *p, vi_time now, const struct gues
     const char *why = policy_stays(p, now, g);
     if (!why && g->in.has_standby && !policy_swaps(g, NULL))
         why = "it is protected, and its disks would have no standby copy while it migrates";
+    if (!why && !g->short_kb && stranded_by_itself(g))
+        why = "its own affinity holds it back";
     if (!why && payoff_disks_too_slow(p, g, NULL))
         why = POLICY_TOO_LONG;
     return why;

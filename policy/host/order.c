@@ -5,13 +5,19 @@
 
 #include "peer/base/fail.h"
 #include "policy/host/internal.h"
+#include "policy/host/job/served.h"
 
 double policy_order_rank(const struct guest_state *g, const struct policy_peer *q,
                          const struct policy_needs *n)
 {
     if (policy_receives(g, &q->id))
         return DBL_MAX;
-    return policy_swaps(g, &q->id) ? -1 : policy_utilisation(&q->load, n);
+    if (policy_swaps(g, &q->id))
+        return -1;
+
+    double vcpus_pct = 100.0 * g->in.vcpus;
+    double lacking = 1 - served_part(served_limit_pct(q->load.capacity_pct), vcpus_pct);
+    return policy_utilisation(&q->load, n) + (lacking > 0 ? 1 + lacking : 0);
 }
 
 int policy_operator_choice(struct policy *p, vi_time now, const struct vi_id *guest,

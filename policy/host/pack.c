@@ -24,7 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "policy/host/cores.h"
+#include "policy/host/job/served.h"
 #include "policy/host/payoff.h"
 
 #define FULL 0.90 /* most mean use of a host, as a part of its capacity */
@@ -158,14 +158,14 @@ static double holds(const struct total *all, double capacity)
 }
 
 /* Counts the hosts that remain. False: they are too few, so this host is needed, too. */
-static bool count_remaining(const struct policy *p, struct bins *b, const struct total *all)
+static bool count_remaining(struct bins *b, const struct total *all)
 {
     double pct = 0, kb = 0;
     bool enough = false;
     b->spare_guests = all->guests;
     for (b->remain = 0; b->remain < b->n && !enough; b->remain++) {
         const struct policy_load *l = &b->bin[b->remain].peer->load;
-        pct += fmax(expected(l), holds(all, cores_throughput_pct(p, l)));
+        pct += fmax(expected(l), holds(all, served_work_pct(l, INFINITY)));
         kb += guests_kb(all, l) + (double)l->free_kb;
         b->spare_guests -= l->guests;
         enough = pct >= all->pct && kb >= all->kb;
@@ -197,7 +197,7 @@ static void bins_of(struct policy *p, vi_time now, struct bins *b)
                                           .arrivals = q->load.arrivals};
     }
     sort_bins(b);
-    spare = count_remaining(p, b, &all);
+    spare = count_remaining(b, &all);
     light = all.hosts - 1 - b->n <= all.hosts / LIGHTEST;
     if (!light && !p->emptying)
         b->n = spare ? b->remain : 0;
@@ -209,7 +209,7 @@ static bool fits(struct policy *p, vi_time now, const struct guest_state *g,
                  const struct policy_needs *needs, const struct bin *b)
 {
     const struct policy_peer *q = b->peer;
-    double cap = cores_throughput_pct(p, &q->load), mean = b->pct + g->lasting_pct;
+    double cap = served_work_pct(&q->load, INFINITY), mean = b->pct + g->lasting_pct;
     if (b->free_kb < needs->kb || b->now_pct + needs->pct > cap || mean > FULL * cap ||
         mean + SPREADS * sqrt(b->spread2 + g->lasting_var) > cap)
         return false;

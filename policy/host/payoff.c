@@ -25,6 +25,7 @@
 #include "policy/host/job/copy.h"
 #include "policy/host/job/job.h"
 #include "policy/host/job/served.h"
+#include "policy/host/stranded.h"
 #include "policy/host/visitors.h"
 
 #define PAUSE_S 1.0
@@ -130,9 +131,6 @@ double payoff_memory_relief(const struct guest_state *g, const struct guest_stat
 static double momentary_gain(const struct policy *p, const struct guest_state *g,
                              const struct guest_state *hungry)
 {
-    double wanted = visitors_rivalry_pct(p, g);
-    double before = unserved(wanted, capacity_obtainable(p));
-    double after = unserved(wanted - g->demand_pct, capacity_obtainable(p));
     double pct = memory_loss(p, hungry ? hungry : g);
     /* A guest that is almost out of memory may fail completely, so that is worth a whole CPU. So
      * are a guarantee, and the headroom that prevents such a failure. */
@@ -142,7 +140,7 @@ static double momentary_gain(const struct policy *p, const struct guest_state *g
         pct += 100;
     if (hungry)
         pct *= payoff_memory_relief(g, hungry);
-    return ((before - after) * job_leverage(g) + pct) / 100.0 * policy_horizon_s(p);
+    return (payoff_relief(p, g) * job_leverage(g) + pct) / 100.0 * policy_horizon_s(p);
 }
 
 /* The same from the forecast (forecast.c): how much less this host will leave unserved without the
@@ -266,8 +264,10 @@ double payoff_precaution_cost(const struct policy *p, const struct guest_state *
 double payoff_relief(const struct policy *p, const struct guest_state *g)
 {
     double wanted = visitors_rivalry_pct(p, g);
-    return unserved(wanted, capacity_obtainable(p)) -
-           unserved(wanted - g->demand_pct, capacity_obtainable(p));
+    double calculated = unserved(wanted, capacity_obtainable(p)) -
+                        unserved(wanted - g->demand_pct, capacity_obtainable(p));
+
+    return fmax(calculated, stranded_relief_pct(p, g));
 }
 
 double payoff_at_stake(const struct policy *p)

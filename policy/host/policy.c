@@ -15,6 +15,7 @@
 #include "policy/host/job/job.h"
 #include "policy/host/job/served.h"
 #include "policy/host/job/speed.h"
+#include "policy/host/stranded.h"
 #include "policy/host/visitors.h"
 
 /* an unchanged refusal or shortage is reported again after this time */
@@ -39,7 +40,7 @@ void policy_config_init(struct policy_config *c)
     c->floor_kb = 64 * 1024;
     c->reserve_kb = 128 * 1024;
     c->foreign_part = 0.5;
-    c->smt_yield = 0.25;
+    c->smt_yield = SERVED_YIELD_PCT / 100.0;
     c->shrink_window = 10 * VI_MIN;
     c->settle = VI_MIN;
     c->cooldown = 5 * VI_MIN;
@@ -271,6 +272,7 @@ static void take_snapshot(struct policy *p, vi_time now, const struct policy_eve
     const struct policy_snapshot *s = &ev->snapshot;
     p->cpus = s->cpus;
     p->dom0_vcpus = s->dom0_vcpus;
+    p->has_runqueues = s->has_runqueues;
     p->unmanaged_pct = s->unmanaged_pct;
     p->read_at = s->at;
     p->n_envs = s->n_envs < POLICY_ENVS ? s->n_envs : POLICY_ENVS;
@@ -334,6 +336,9 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     p->load.has_pool = s->has_pool;
     p->load.cores = s->cores;
     p->load.speed = s->speed;
+    p->load.yield_pct = (uint32_t)fmax(1, round(100 * p->cfg.smt_yield));
+    p->load.node_cores = s->node_cores;
+    p->load.node_free_kb = s->node_free_kb;
     if (now < from) {
         take_newcomers(p, now, s);
         policy_count_room(p, now, s);
@@ -358,6 +363,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
         policy_take_rules(p, now, s);
         policy_io_measure(p, now, s);
         policy_plan_cpu(p, now, s);
+        stranded_watch(p);
         job_measure(p);
         policy_forecast_host(p, now);
         p->most_unserved_pct = capacity_most_unserved(p);
@@ -559,6 +565,10 @@ bool policy_beyond_range(const struct policy *p, const struct policy_needs *n, d
         snprintf(why, cap, "%s", policy_saturated(&p->load));
         return true;
     }
+    if (p->stranded.barred_pct > 0) {
+        snprintf(why, cap, "its guests wait for a CPU, although some are idle");
+        return true;
+    }
     if (vi_excess(p->load.free_kb, n->kb) < p->headroom.withheld_kb) {
         snprintf(why, cap, "it keeps %.0f MiB for its guests' growth",
                  (double)p->headroom.withheld_kb / 1024);
@@ -713,9 +723,10 @@ bool policy_in_need(const struct policy *p, vi_time now, const struct vi_id *gue
     const struct guest_state *g = policy_guest_find(p, guest);
     const struct policy_decision *dec;
     unsigned pos = 0;
-    if (!g || ((!g->short_kb || g->short_ahead) && !g->short_cpu) ||
-        now - g->seen_at < p->cfg.settle)
+    if (!g || now - g->seen_at < p->cfg.settle)
         return false;
+    if ((!g->short_kb || g->short_ahead) && !g->short_cpu)
+        return cores_hold_back(p, g);
     while (policy_decision_next(p, guest, &pos, &dec))
         if (dec->kind == POLICY_REFUSE || dec->kind == POLICY_MOVE)
             return dec->kind == POLICY_REFUSE && dec->done;

@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "policy/host/job/compare.h"
 #include "policy/host/job/job.h"
 #include "policy/host/job/served.h"
 #include "policy/host/payoff.h"
@@ -213,7 +214,7 @@ static bool no_worse_there(const struct policy *p, const struct guest_state *g,
     static const struct policy_needs nothing;
     struct policy_needs needs;
     policy_needs_of(g, &needs);
-    return served_speed(q->load.speed, p->load.speed) >= 1 &&
+    return compare_pace(p, g, &q->load) >= SERVED_ENOUGH &&
            policy_utilisation(&q->load, &needs) <= policy_utilisation(&p->load, &nothing) + BAND;
 }
 

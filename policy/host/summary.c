@@ -6,19 +6,24 @@
  */
 #include <math.h>
 
+#include "peer/base/amount.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "policy/host/host.h"
+#include "policy/host/job/served.h"
 
 enum { OBSERVES = 1, DRAINING = 2, LASTING = 4, PACKS = 8, SPREAD_SHIFT = 4 };
 /* The field `more`. */
 enum { PAUSED = 1, DRAINED = 2, CORES_SHIFT = 2, CORES_MASK = (1 << 14) - 1 };
 enum { SPEED_SHIFT = 16, DORMANT_SHIFT = 24, BYTE_MOST = 255 };
-enum { HAS_POOL = 1 };       /* in the field `storage` */
-#define CPU_SPEED_LEAST 32.0 /* MHz, on a logarithmic scale */
-#define CPU_SPEED_STEPS 24   /* for a factor of two */
-#define DORMANT_PARTS   64   /* of the capacity */
-#define YIELDING_PARTS  127  /* of the demand; so many take one byte */
+/* Its upper half, which release 0.6 ignores. */
+enum { DETAILS_SHIFT = 32, YIELD_SHIFT = 8, YIELD_MASK = 127, NODE_SHIFT = 15, NODE_MASK = 511 };
+enum { NODE_FREE_SHIFT = 24 }; /* in 255ths of the memory */
+enum { HAS_POOL = 1 };         /* in the field `storage` */
+#define CPU_SPEED_LEAST 32.0   /* MHz, on a logarithmic scale */
+#define CPU_SPEED_STEPS 24     /* for a factor of two */
+#define DORMANT_PARTS   64     /* of the capacity */
+#define YIELDING_PARTS  127    /* of the demand; so many take one byte */
 #define SPREAD_PARTS    40
 #define MOST_MIB        ((uint64_t)1 << 30) /* one pebibyte */
 #define MOST_PCT        ((uint64_t)100 * 65536)
@@ -104,12 +109,31 @@ static uint64_t pack_dormant(const struct policy_load *l)
     return (uint64_t)fmin(fmax(round(parts), 0), BYTE_MOST);
 }
 
+static uint32_t pack_details(const struct policy_load *l)
+{
+    uint32_t yield_pct = l->yield_pct == SERVED_YIELD_PCT ? 0 : l->yield_pct & YIELD_MASK;
+    uint64_t node_free = l->total_kb ? l->node_free_kb * BYTE_MOST / l->total_kb : 0;
+
+    return served_kind(l->speed) | yield_pct << YIELD_SHIFT |
+           (uint32_t)vi_lesser(l->node_cores, NODE_MASK) << NODE_SHIFT |
+           (uint32_t)vi_lesser(node_free, BYTE_MOST) << NODE_FREE_SHIFT;
+}
+
+static void unpack_details(struct policy_load *l, uint32_t all)
+{
+    l->speed = served_speed_of(l->speed, (uint8_t)all);
+    l->yield_pct = (uint32_t)vi_lesser(all >> YIELD_SHIFT & YIELD_MASK, 100);
+    l->node_cores = all >> NODE_SHIFT & NODE_MASK;
+    l->node_free_kb = (all >> NODE_FREE_SHIFT) * l->total_kb / BYTE_MOST;
+}
+
 int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
 {
     struct summary s = {.l = *l, .flags = flags_of(l), .io = l->io.known ? pack_io(&l->io) : 0};
     s.more = (l->paused ? PAUSED : 0U) | (l->drained ? DRAINED : 0U) |
              (l->cores <= CORES_MASK ? l->cores << CORES_SHIFT : 0U) |
-             pack_speed(l->speed) << SPEED_SHIFT | pack_dormant(l) << DORMANT_SHIFT;
+             pack_speed(served_mhz(l->speed)) << SPEED_SHIFT | pack_dormant(l) << DORMANT_SHIFT |
+             (uint64_t)pack_details(l) << DETAILS_SHIFT;
     if (l->demand_pct > 0)
         s.yielding = (uint64_t)lround(fmin(1, l->yielding_pct / l->demand_pct) * YIELDING_PARTS);
     s.storage = l->has_pool ? HAS_POOL : 0;
@@ -118,7 +142,11 @@ int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
     s.has_cpu = s.has_tsc = s.has_more || l->cpu;
     if (l->lasting_known)
         s.l.entitled_pct = l->lasting_pct;
-    return encode_as(summary, &s, out, cap);
+
+    /* Only the largest hosts lack the room for the details. */
+    int n = encode_as(summary, &s, out, cap);
+    s.more &= UINT32_MAX;
+    return n < 0 && cap >= POLICY_SUMMARY ? encode_as(summary, &s, out, cap) : n;
 }
 
 int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len)
@@ -132,6 +160,7 @@ int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len
     l->drained = s.more & DRAINED;
     l->cores = s.more >> CORES_SHIFT & CORES_MASK;
     l->speed = unpack_speed(s.more >> SPEED_SHIFT & BYTE_MOST);
+    unpack_details(l, (uint32_t)(s.more >> DETAILS_SHIFT));
     l->dormant_pct =
         (double)(s.more >> DORMANT_SHIFT & BYTE_MOST) * l->capacity_pct / DORMANT_PARTS;
     l->yielding_pct = fmin(1, (double)s.yielding / YIELDING_PARTS) * l->demand_pct;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "peer/base/amount.h"
+#include "policy/host/job/served.h"
 
 /* A job only moves if that saves this part of the cost of staying. */
 #define WORTH_MOVING 0.05
@@ -74,8 +75,8 @@ static void prepare_hosts(struct turn_book *b)
         if (!h->is.takes_nodes)
             continue;
 
-        b->top_speed = (uint32_t)vi_greater(b->top_speed, h->is.speed);
-        b->widest = (unsigned)vi_greater(b->widest, h->is.all_cpus);
+        b->top_speed = served_faster(b->top_speed, h->is.speed);
+        b->widest = (unsigned)vi_greater(b->widest, vi_excess(h->is.all_cpus, h->is.threads));
         b->cpus += h->is.cpus;
     }
 }
@@ -236,10 +237,9 @@ static double staying_cost(const struct decision *d, double wait_s)
     EACH_SPOT (j, x) {
         if (!x->is.running)
             continue;
-        if (!q.speed || x->host->is.speed < q.speed)
-            q.speed = x->host->is.speed;
 
         int wanted = (int)x->is.vcpus + (wait_s > 0 ? 0 : x->host->ahead);
+        turn_quote_host(&q, x->host, wanted + (wait_s > 0 ? 0 : x->host->behind));
         crowding = fmax(crowding, wanted / fmax(turn_cpus_for(j, x->host), 0.1));
     }
     return turn_cost(d->b, j, &q, turn_expected_s(wait_s + (crowding - 1) * turn_left_s(j)));

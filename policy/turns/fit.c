@@ -5,11 +5,13 @@
 #include "policy/turns/internal.h"
 
 #include <limits.h>
+#include <math.h>
 
 #include "peer/base/amount.h"
 #include "policy/host/job/served.h"
 
-#define CANDIDATES 6
+#define CANDIDATES    6
+#define SPARING_STEPS 4
 
 #define EACH_HOST(b, h) for (h = (b)->host; h < (b)->host + (b)->n_hosts; h++)
 
@@ -40,7 +42,7 @@ static unsigned seats_beside(const struct turn_job *j, const struct turn_host *h
 
     if (!h->is.takes_nodes || is_closed)
         return 0;
-    return seats_in(j, turn_cpus_for(j, h) - taken, running + nodes_in(j, h->free_kb));
+    return seats_in(j, turn_cpus_for(j, h) - taken - h->spared, running + nodes_in(j, h->free_kb));
 }
 
 static unsigned seats_so_far(const struct turn_job *j, const struct turn_host *h)
@@ -97,7 +99,8 @@ static bool is_better(const struct turn_job *j, seats_fn *seats, unsigned left,
 {
     uint64_t on_a = vi_lesser(seats(j, a), left), on_b = vi_lesser(seats(j, b), left);
     int needs = (int)(on_a * j->shape.node_vcpus);
-    int spare_a = free_cpus(j, a) - needs, spare_b = free_cpus(j, b) - needs;
+    int spare_a = free_cpus(j, a) - a->spared - needs,
+        spare_b = free_cpus(j, b) - b->spared - needs;
 
     if (on_a != on_b)
         return on_a > on_b;
@@ -128,20 +131,37 @@ static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j, 
         EACH_HOST (b, h)
             if (is_as_fast(h, speed))
                 add_seats(&t, seats(j, h));
-            else if (h->is.speed > next)
-                next = h->is.speed;
+            else
+                next = served_faster(next, h->is.speed);
         if (is_enough(j, t))
             return speed;
     }
     return 0;
 }
 
+/* Keeps the job off as many further threads as its nodes allow, so that cores come first. */
+static void spare_threads(struct turn_book *b, const struct turn_job *j, seats_fn *seats)
+{
+    for (int step = SPARING_STEPS;; step--) {
+        struct turn_host *h;
+        bool spares = false;
+
+        EACH_HOST (b, h) {
+            h->spared = (int)h->is.threads * step / SPARING_STEPS;
+            spares |= h->spared > 0;
+        }
+        if (!spares || is_enough(j, count_seats(b, j, seats)))
+            return;
+    }
+}
+
 /* Sets the hosts' `picks`. There must be enough seats. */
 static void pack(struct turn_book *b, const struct turn_job *j, seats_fn *seats)
 {
-    uint32_t speed = best_speed(b, j, seats);
     struct turn_host *h;
 
+    spare_threads(b, j, seats);
+    uint32_t speed = best_speed(b, j, seats);
     EACH_HOST (b, h)
         h->picks = 0;
     for (unsigned left = j->shape.nodes, hosts = 1; left > 0; hosts++) {
@@ -156,9 +176,22 @@ static void pack(struct turn_book *b, const struct turn_job *j, seats_fn *seats)
         best->picks = (unsigned)vi_lesser(seats(j, best), most);
         left -= best->picks;
     }
+    EACH_HOST (b, h)
+        h->spared = 0;
 }
 
 /* ---- quotes ---- */
+
+void turn_quote_host(struct turn_quote *q, const struct turn_host *h, int vcpus)
+{
+    const struct turn_room *r = &h->is;
+    const struct served_cores cores = {100.0 * (double)vi_excess(r->all_cpus, r->threads),
+                                       100.0 * r->all_cpus, fmax(r->yield_pct, 1) / 100};
+    double others = (double)vi_excess(r->all_cpus, r->cpus);
+
+    q->speed = served_slower(q->speed, r->speed);
+    q->sharing_loss = fmax(q->sharing_loss, 1 - served_sharing(&cores, 100 * (others + vcpus)));
+}
 
 static bool is_in_the_way(const struct turn_job *other)
 {
@@ -178,8 +211,8 @@ static struct turn_quote quote_of(struct turn_book *b, unsigned position)
     EACH_HOST (b, h) {
         h->lacking = h->picks ? (int)(h->picks * j->shape.node_vcpus) - free_cpus(j, h) : 0;
         q.hosts += h->picks > 0;
-        if (h->picks && (!q.speed || h->is.speed < q.speed))
-            q.speed = h->is.speed;
+        if (h->picks)
+            turn_quote_host(&q, h, (int)(h->picks * j->shape.node_vcpus) + h->ahead + h->behind);
     }
 
     for (unsigned i = b->n_jobs; --i > position;) {
@@ -199,7 +232,7 @@ struct turn_quote turn_ideal(const struct turn_book *b, const struct turn_job *j
     unsigned each = (unsigned)vi_greater(1, seats_in(j, (int)b->widest, TURN_NODES));
     uint64_t hosts = vi_greater((j->shape.nodes + each - 1) / each, j->shape.least_hosts);
 
-    return (struct turn_quote){b->top_speed, (unsigned)hosts, 0};
+    return (struct turn_quote){.speed = b->top_speed, .hosts = (unsigned)hosts};
 }
 
 static void begin_quote(struct turn_book *b, const struct turn_job *j)

@@ -58,6 +58,7 @@ struct turn_host {
 
     /* Within a decision. CPUs of jobs that come before the present one, and that run after it. */
     int ahead, behind;
+    int spared; /* while a job is packed: further threads that it leaves alone */
     int64_t free_kb;
     bool has_newcomer; /* one of those ahead has only now got its turn */
     const struct turn_job *last;
@@ -292,6 +293,8 @@ enum turn_why turn_never_fits(const struct turn_book *b, const struct turn_job *
 struct turn_quote turn_ideal(const struct turn_book *b, const struct turn_job *j);
 /* The CPUs of a host that this job could have without other jobs. */
 int turn_cpus_for(const struct turn_job *j, const struct turn_host *h);
+/* Adds a host to a quote, on which jobs would have so many vCPUs. */
+void turn_quote_host(struct turn_quote *q, const struct turn_host *h, int vcpus);
 
 /* decide.c */
 void turn_decide(struct turns *s, vi_time now);

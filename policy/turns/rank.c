@@ -66,7 +66,8 @@ double turn_cost(const struct turn_book *b, const struct turn_job *j, const stru
                  double delay_s)
 {
     double talk = j->shape.running && j->has_turn ? j->shape.talk_pct / 100.0 : UNKNOWN_TALK;
-    double run_s = EXPECTED_PART * turn_left_s(j) / served_speed(q->speed, b->top_speed) *
+    double pace = served_speed(q->speed, b->top_speed) * (1 - q->sharing_loss);
+    double run_s = EXPECTED_PART * turn_left_s(j) / pace *
                    (1 + (q->hosts > 1 ? talk : 0) + HOST_LOSS * q->hosts);
 
     return (delay_s + run_s) * turn_urgency(j) + HARM_PART * run_s * q->harm;

@@ -36,10 +36,14 @@ static unsigned cpus_beside(const struct policy_load *l, double claimed_pct)
 struct turn_room turn_room_of(const struct policy_load *l, double claimed_pct, double yielding_pct)
 {
     unsigned cpus = cpus_beside(l, claimed_pct - yielding_pct);
+    const struct served_cores cores = served_cores_of(l);
 
     return (struct turn_room){.cpus = cpus,
                               .lent = cpus - cpus_beside(l, claimed_pct),
                               .all_cpus = cpus_beside(l, 0),
+                              .threads =
+                                  (unsigned)(ceil(cores.all_pct / 100) - ceil(cores.own_pct / 100)),
+                              .yield_pct = (unsigned)lround(100 * cores.yield),
                               .kb = l->free_kb,
                               .all_kb = l->total_kb,
                               .speed = l->speed,

@@ -14,6 +14,7 @@ struct turn_room {
     unsigned cpus; /* that this domain's other guests leave */
     unsigned lent; /* of those, to visitors without a `run-time`, which give way to own jobs */
     unsigned all_cpus;
+    unsigned threads, yield_pct; /* so many of those are further threads of a core */
     uint64_t kb, all_kb;
     uint32_t speed;
     bool parks; /* its mode is `auto` */
@@ -56,7 +57,8 @@ struct turn_order {
 
 /* What a place costs a job and others. */
 struct turn_quote {
-    uint32_t speed; /* of its slowest host */
+    uint32_t speed;      /* of its slowest host */
+    double sharing_loss; /* the part of its pace that shared cores take */
     unsigned hosts;
     double harm; /* the sum of turn_urgency() of the jobs that would be parked */
 };

@@ -13,6 +13,7 @@ import cases  # noqa: E402, F401
 import copy_cases  # noqa: E402, F401
 import lender_cases  # noqa: E402, F401
 import name_cases  # noqa: E402, F401
+import server_cases  # noqa: E402, F401
 import status_cases  # noqa: E402, F401
 from crossings import CROSSINGS  # noqa: E402
 from scripts import CASES  # noqa: E402

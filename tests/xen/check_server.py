@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """check_server.py PROGRAM [FACT…]: on real Xen, a migrated guest keeps its superpages and its size, a host's threads
-are counted, and `violin selftest` tells whole guests from damaged ones. Facts and figures: build/xen/server.json."""
+are counted, busy vCPUs are spread, and `violin selftest` tells whole guests from damaged ones.
+Facts and figures: build/xen/server.json."""
 import lzma
 import pathlib
 import re
@@ -141,6 +142,44 @@ def threads():
     cpus, cores = status["hypervisor"]["cpus"], status["hypervisor"]["cores"]
     assert (cpus, cores) == (4, 2), status
     return {"cpus": cpus, "cores": cores, "cpu_capacity_pct": status["load"]["cpu_capacity_pct"]}
+
+
+def slowest_pct(host):
+    """Of one CPU, within ten seconds."""
+    said = host.sh("for i in 1 2; do cut -d' ' -f1 /proc/uptime; xl list | awk '/^spin/ { print $NF }'; sleep 10; done")
+    numbers = [float(word) for word in said.split()]
+    seconds, *used = (b - a for a, b in zip(numbers, numbers[len(numbers) // 2:]))
+    return round(100 * min(used) / seconds)
+
+
+@fact
+@follows(None)
+def runqueues():
+    """on two sockets of four cores, 12 busy vCPUs with the mask `all,^0-3` get a CPU each in mode `auto`"""
+    def affinities():
+        return [line.split()[6] for line in h1.sh("xl vcpu-list").splitlines() if line.startswith("spin")]
+
+    sh("gcc", "-O1", "-static", "-nostdlib", "-fno-pie", "-no-pie", "-Wl,-espin,--build-id=none",
+       "-o", f"{lab.images.fresh('share/spinner')}/kernel", f"{ROOT}/tests/xen/spinner.c")
+    h1.threads = "single"
+    h1.boot("-cpu", "Nehalem", "-smp", "16,sockets=2,cores=4,threads=2")
+    h1.wait_ready()
+    h1.configure(**OBSERVE)
+    facts.found(h1)
+    h1.violin("env create job")
+    h1.sh(f"""set -e; for n in $(seq 10 21); do xl create -q -p /dev/null "name='spin$n'" "type='pv'" memory=16 \\
+"kernel='/mnt/spinner/kernel'" "cpus='all,^0-3'" "vif=['mac=00:16:3e:09:01:$n,bridge={bridge(h1, "job")}']"; done
+for n in $(seq 10 21); do xl unpause spin$n; done""")
+    alone = slowest_pct(h1)
+
+    h1.violin("mode auto")
+    wait_for("all are pinned", lambda: "4-15" not in affinities())
+    pinned, spread = affinities(), slowest_pct(h1)
+    assert alone < 80 and spread >= 95, (alone, spread, pinned)
+
+    h1.violin("mode observe")
+    wait_for("all have their own affinity", lambda: set(affinities()) == {"4-15"})
+    return {"slowest_pct": spread, "slowest_pct_unpinned": alone, "pinned": pinned}
 
 
 @fact

@@ -85,7 +85,7 @@ check-xen-pv: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-pv "$(PYTHON) tests/xen/check_pv.py $(BUILD)/violin $(FACTS)"
 
-# Two real Xen hosts: a migrated guest's superpages and size, a host's threads, and `violin selftest`.
+# Two real Xen hosts: a migrated guest's superpages and size, a host's threads and runqueues, and `violin selftest`.
 .PHONY: check-xen-server
 check-xen-server: need-xen
 	$(Q)$(MAKE) all

@@ -1,4 +1,5 @@
 /* Reads facts about the host and its guests. */
+#include <cpuid.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -177,6 +178,15 @@ void backend_boot_id(struct vi_id *id)
         memset(id, 0, sizeof *id);
 }
 
+/* A hash of CPUID's family and model, which dom0 sees as they are. It leaves the stepping out. */
+static uint8_t cpu_kind(void)
+{
+    unsigned signature = 0, unused;
+
+    __get_cpuid(1, &signature, &unused, &unused, &unused);
+    return (uint8_t)(1 + (signature >> 4) % 251);
+}
+
 void backend_step_host(struct backend_op *op)
 {
     struct backend *lx = op->lx;
@@ -200,6 +210,9 @@ void backend_step_host(struct backend_op *op)
     host.cpus = p.nr_cpus;
     host.cores = p.threads_per_core ? p.nr_cpus / p.threads_per_core : 0;
     host.cpu_mhz = (p.cpu_khz + 500) / 1000;
+    host.cpu_kind = cpu_kind();
+    host.needs_tables = true;
+    backend_topology(lx, &host);
     host.total_kb = p.total_pages * kb_per_page;
     host.free_kb = (p.free_pages + p.scrub_pages) * kb_per_page;
     uint64_t promised = p.outstanding_pages * kb_per_page + backend_memory_awaited(lx, NULL, false);
@@ -275,6 +288,9 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     g->max_kb = st->max_kb ? st->max_kb : info->max_memkb;
     read_allotment(lx, dom, g);
     g->parked = dom->parked;
+    g->is_spread = dom->pins.is_allowed;
+    g->cpus = dom->pins.cpus;
+    g->has_whole_pool = dom->pins.has_whole_pool;
     g->steal_ns = dom->steal.ns;
     g->restarts_at_crash = st->restarts_at_crash;
     g->unread = !st->read_at;

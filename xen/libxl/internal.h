@@ -19,6 +19,7 @@
 #include "xen/libxl/errors.h"
 #include "xen/libxl/guest_memory.h"
 #include "xen/libxl/guest_own.h"
+#include "xen/libxl/pins.h"
 #include "xen/libxl/steal.h"
 #include "xen/hypervisor.h"
 #include "xen/images.h"
@@ -106,6 +107,7 @@ struct backend_dom {
     struct balloon_watch balloon;
     struct guest_own own; /* all zeros until own.c has seen the domain */
     struct steal steal;
+    struct pins pins;
     struct report_watch reports;
     struct offer_keeper offer;
     struct backend_scanning scanning;
@@ -224,6 +226,9 @@ struct backend {
     xentoollog_logger logger;
     struct backend_errors errors;
     struct meter meter;
+    struct pinning_host topology;
+    uint32_t node_of[PINNING_CPUS];
+    vi_time pins_due;
     struct xs_handle *xs;
     struct aliases_watch *aliases;
     struct hypervisor_libxl_fence fence;

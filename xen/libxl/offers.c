@@ -34,8 +34,10 @@ void backend_offers_peer(struct hypervisor *h, enum hv_peer peer)
 {
     struct backend *lx = (struct backend *)h;
 
-    if (peer != HV_PEER_ACTS)
+    if (peer != HV_PEER_ACTS) {
         backend_unpark_all(lx);
+        backend_unpin_all(lx);
+    }
     for (struct backend_dom *dom = lx->doms; dom < lx->doms + lx->n_doms; dom++) {
         offer_keeper_peer(&dom->offer, peer);
         (void)write_if_due(lx, dom);

@@ -347,6 +347,7 @@ void backend_close(struct hypervisor *h)
     struct backend_op *op, *next;
 
     backend_unpark_all(lx);
+    backend_unpin_all(lx);
     lx->closing = true;
     consoles_free(lx->consoles);
     lx->consoles = NULL;

@@ -284,12 +284,13 @@ static void do_list(struct sim *s, struct connection *c)
             "%s name=%s uuid=%s domid=%" PRIu32 " state=%s incoming=%d memory=%" PRIu64
             " target=%" PRIu64 " maxmem=%" PRIu64 " used=%" PRIu64 " cpu=%.0f weight=%" PRIu32
             " cap=%" PRIu32 " slowed=%" PRIu32 " parked=%" PRIu32 " cpu_ms=%" PRIu64
-            " steal_ms=%" PRIu64 " kills=%" PRIu64 " mac=%02x:%02x:%02x:%02x:%02x:%02x bridge=%s",
+            " steal_ms=%" PRIu64 " kills=%" PRIu64
+            " spread=%u mac=%02x:%02x:%02x:%02x:%02x:%02x bridge=%s",
             i ? ";" : "", g->cfg.name, vi_uuid_format(&g->cfg.uuid, uuid), g->domid,
             hv_state_name(g->state), g->incoming, g->current_kb / 1024, g->target_kb / 1024,
             g->cfg.max_kb / 1024, g->cfg.load.used_kb / 1024, g->cfg.load.cpu, g->cfg.weight,
             g->cfg.cap, g->slowed, g->parked, g->cpu_time_ns / 1000000, g->steal_ns / 1000000,
-            g->kernel.kills, m[0], m[1], m[2], m[3], m[4], m[5], g->cfg.vifs[0].bridge);
+            g->kernel.kills, g->pinned, m[0], m[1], m[2], m[3], m[4], m[5], g->cfg.vifs[0].bridge);
         if (at >= cap - 2)
             break;
     }

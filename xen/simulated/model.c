@@ -46,7 +46,9 @@ static uint64_t taken_kb(const struct sim_model *m)
 {
     uint64_t kb = m->host.dom0_kb;
     for (unsigned i = 0; i < m->n; i++)
-        kb += m->guests[i].current_kb;
+        kb += m->guests[i].current_kb +
+              (m->host.needs_tables ? hv_tables_kb(m->guests[i].cfg.vcpus, m->guests[i].cfg.max_kb)
+                                    : 0);
     return kb;
 }
 
@@ -62,6 +64,7 @@ static void share_cpus(struct sim_model *m, vi_time dt)
     uint64_t dom0_pct = vi_lesser(m->host.dom0_pct, all_pct);
 
     m->dom0_cpu_ns += dom0_pct * (uint64_t)dt * 10;
+    sim_runqueues_fill(&m->host, m->guests, m->n);
     sim_cpu_divide(m->guests, m->n, (double)(all_pct - dom0_pct));
 }
 
@@ -245,11 +248,14 @@ void sim_model_host(const struct sim_model *m, struct hv_host *out)
     out->boot_id = m->host.boot_id;
     snprintf(out->kind, sizeof out->kind, "simulated");
     snprintf(out->version, sizeof out->version, "1");
-    out->cpus = out->cores = m->host.cpus;
+    out->cpus = m->host.cpus;
+    out->cpu_kind = (uint8_t)(1 + m->host.generation);
+    out->needs_tables = m->host.needs_tables;
     out->cpu_mhz = m->host.cpu_mhz;
     out->dom0_cpu_ns = m->dom0_cpu_ns;
     out->total_kb = m->host.total_kb;
     out->free_kb = free_kb(m);
+    sim_topology(&m->host, out);
     out->dom0_kb = m->host.dom0_kb;
     out->dom0_own_weight = HV_WEIGHT;
     out->dom0_weight = m->dom0_weight > HV_WEIGHT ? m->dom0_weight : HV_WEIGHT;
@@ -290,6 +296,7 @@ void sim_guest_view(const struct sim_guest *g, struct hv_guest *out)
     out->weight = g->cfg.weight;
     out->cap = g->cfg.cap;
     out->parked = g->parked != 0;
+    out->is_spread = g->is_spread;
     out->n_vifs = g->cfg.n_vifs;
     memcpy(out->vifs, g->cfg.vifs, sizeof out->vifs);
     out->n_disks = sim_put_disks(g, out->disks);
@@ -314,6 +321,7 @@ unsigned sim_model_list(const struct sim_model *m, struct hv_guest *out, unsigne
     unsigned n = 0;
     for (unsigned i = 0; i < m->n && n < cap; i++) {
         sim_guest_view(&m->guests[i], &out[n]);
+        sim_confinement(&m->host, &m->guests[i], &out[n]);
         out[n++].cpu = cpu_of(m, m->guests[i].cfg.generation);
     }
     return n;
@@ -613,6 +621,10 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
 {
     if (what == HV_SET_PARKED)
         return sim_park(g, (uint32_t)value, m->now);
+    if (what == HV_SET_SPREAD) {
+        g->is_spread = value != 0;
+        return 0;
+    }
     if (g->state != HV_RUNNING || (g->sending && what != HV_SET_LIMIT && what != HV_SET_LEAVING))
         return VI_ESTATE;
     if (what == HV_SET_MEMORY && value > g->current_kb + free_kb(m))
@@ -644,7 +656,8 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
         g->offline_vcpus = 0;
         break;
     case HV_SET_CRASH: g->cfg.on_crash = (enum hv_action)value; break;
-    case HV_SET_PARKED: break;
+    case HV_SET_PARKED:
+    case HV_SET_SPREAD: break;
     }
     if (g->cfg.cap > 100 * g->cfg.vcpus)
         g->cfg.cap = 100 * g->cfg.vcpus;

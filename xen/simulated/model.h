@@ -5,6 +5,7 @@
  * busy vCPU has its guest's whole weight, and a load keeps as few vCPUs busy as it can. No guest
  * gets more than its demand, its vcpus or its cap, and what it leaves is divided among the others.
  * What a guest wanted within its vcpus and didn't get counts as steal. dom0 is served first.
+ * With sockets, threads, a pool or affinities, runqueues.c may leave a guest less.
  *
  * Memory: a balloon moves towards its target at SIM_BALLOON_KB_S, and grows only into free memory.
  * As on Xen, the copy of a guest lacks the memory that the guest got while it was sent.
@@ -17,6 +18,7 @@
 
 #include "xen/offer_keeper.h"
 #include "xen/simulated/kernel.h"
+#include "xen/pinning.h"
 #include "xen/storage_id.h"
 
 #define SIM_BALLOON_KB_S (512 * 1024)
@@ -29,7 +31,10 @@
 #define SIM_DISKS_MAX    HV_MOVABLE_MAX /* writable disks of a guest, which migrate with it */
 
 struct sim_host_config {
-    uint32_t cpus;     /* 1…1024 */
+    uint32_t cpus;             /* 1…1024 */
+    uint32_t sockets, threads; /* of a core; each socket is a NUMA node; 0: one */
+    uint32_t pool;             /* guests have only so many of the first CPUs; 0: all */
+    bool needs_tables;
     uint32_t cpu_mhz;  /* only told: it makes no guest faster */
     uint32_t dom0_pct; /* of one CPU, which dom0 uses */
     uint64_t total_kb, dom0_kb;
@@ -128,10 +133,14 @@ struct sim_guest {
     /* What its operator gave it, where that isn't cfg.memory_kb or cfg.weight; else 0. */
     uint64_t own_kb;
     uint32_t own_weight;
-    bool sending;        /* it is being sent, so set_memory is refused */
-    bool steered;        /* its next copy waits after each round */
-    uint32_t slowed;     /* a cap while it is being sent; 0: none */
-    uint32_t parked;     /* the cap of HV_SET_PARKED; 0: none */
+    bool sending;    /* it is being sent, so set_memory is refused */
+    bool steered;    /* its next copy waits after each round */
+    uint32_t slowed; /* a cap while it is being sent; 0: none */
+    uint32_t parked; /* the cap of HV_SET_PARKED; 0: none */
+    bool is_spread;
+    unsigned pinned;  /* vCPUs */
+    double reach_pct; /* the most that its runqueues and its affinity leave it; 0: they don't limit
+                         it */
     vi_time awake_until; /* it isn't parked before then */
     /* the target that the guest gets back if it goes on here after it was sent; 0: the present
      * one */
@@ -175,6 +184,11 @@ void sim_describe_devices(const struct sim_guest *g, struct hv_description *d);
 /* In scheduler.c: what a guest wants within its vcpus; sets `granted` of all. */
 double sim_cpu_wanted(const struct sim_guest *g);
 void sim_cpu_divide(struct sim_guest *guests, unsigned n, double capacity_pct);
+/* In runqueues.c: sets `pinned` and `reach_pct` of all; describes the host; a guest's `cpus`. */
+void sim_runqueues_fill(const struct sim_host_config *host, struct sim_guest *guests, unsigned n);
+void sim_topology(const struct sim_host_config *host, struct hv_host *out);
+void sim_confinement(const struct sim_host_config *host, const struct sim_guest *g,
+                     struct hv_guest *out);
 /* In scheduler.c: the cap that Violin has given it; 0: none. */
 uint32_t sim_cpu_cap(const struct sim_guest *g);
 int sim_park(struct sim_guest *g, uint32_t cap, vi_time now);

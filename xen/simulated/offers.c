@@ -40,8 +40,10 @@ void sim_op_peer(struct hypervisor *h, enum hv_peer peer)
     for (unsigned i = 0; i < sim_model_count(s->model); i++) {
         struct sim_guest *g = sim_model_at(s->model, i);
 
-        if (peer != HV_PEER_ACTS)
+        if (peer != HV_PEER_ACTS) {
             g->parked = 0;
+            g->is_spread = false;
+        }
         offer_keeper_peer(&g->offer, peer);
         sim_guest_offer(g);
         sim_offer_save(s, g);

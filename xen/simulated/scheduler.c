@@ -34,6 +34,9 @@ static double allowed(const struct sim_guest *g)
 {
     uint32_t cap = sim_cpu_cap(g);
     double w = cap && sim_cpu_wanted(g) > cap ? cap : sim_cpu_wanted(g);
+
+    if (g->reach_pct > 0)
+        w = fmin(w, g->reach_pct);
     return g->cfg.cap && w > g->cfg.cap ? g->cfg.cap : w;
 }
 

@@ -5,6 +5,9 @@
  * Its folder contains:
  *   host.conf              settings as key=value, in any order:
  *                            cpus=2 memory=2048 dom0=256   the host; memory and dom0 in MiB
+ *                            sockets=2 threads=2   how its CPUs are grouped; it has runqueues then
+ *                            pool=8         guests have only the first so many CPUs
+ *                            tables         guests take memory for page tables
  *                            mhz=2400       the clock rate that it reports
  *                            dom0-load=2    percent of one CPU that dom0 uses
  *                            stream=8       MiB of a guest's memory that a migration sends at most
@@ -38,7 +41,8 @@
  *   create KEY=VALUE…      makes a guest, see below
  *   list                   one item per guest, separated by "; ": name= uuid= domid= state=
  *                          incoming=0|1 memory= target= maxmem= used= cpu= weight= cap= cpu_ms=
- *                          steal_ms= mac= bridge= slowed= parked= kills=
+ *                          steal_ms= mac= bridge= slowed= parked= kills= spread=, which counts
+ *                          the vCPUs that Violin has pinned
  *   load NAME [cpu=…] [used=…] [dirty=…] [writes=…] [rest=…]   changes a guest's load
  *             [sends=…] [receives=…] [disk-io=…]   MiB/s that are only counted; also for `create`
  *   outside NAME KB [REPORT]   a guest with `reporter=outside` has so much memory now, and has

@@ -61,6 +61,14 @@ static int read_host(const char *path, struct sim_store_host *out, char *why, si
             unsigned n, minor;
             if (sscanf(w, "cpus=%u", &n) == 1 && n >= 1 && n <= 1024)
                 out->host.cpus = n;
+            else if (sscanf(w, "sockets=%u", &n) == 1 && n <= 16)
+                out->host.sockets = n;
+            else if (sscanf(w, "threads=%u", &n) == 1 && n <= 4)
+                out->host.threads = n;
+            else if (sscanf(w, "pool=%u", &n) == 1)
+                out->host.pool = n;
+            else if (!strcmp(w, "tables"))
+                out->host.needs_tables = true;
             else if (sscanf(w, "memory=%u", &n) == 1 && n >= 64)
                 out->host.total_kb = (uint64_t)n * 1024;
             else if (sscanf(w, "dom0=%u", &n) == 1)

@@ -148,7 +148,7 @@ static const struct method methods[AGENT_COUNT] = {
         F_RANGE(agent_request, weight, 1, 65535),
         F_UINT(agent_request, cap, 100 * 1024))},
     [AGENT_CHANGE] = {"change", ON_GUEST, PARAMS(GUEST,
-        F_UINT(agent_request, setting, HV_SET_PARKED),
+        F_UINT(agent_request, setting, HV_SET_SPREAD),
         F_UINT(agent_request, value, UINT64_C(1) << 34))},
     [AGENT_ATTACH] = {"attach", ON_GUEST, PARAMS(GUEST, DISK,
         F_NAME(agent_request, vdev, hv_vdev_ok))},

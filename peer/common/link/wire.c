@@ -92,7 +92,12 @@ const struct codec link_host = CODEC(hv_host, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_host, dom0_vcpus, CPUS_MAX),
     F_ADDED(
         F_ANY(hv_host, dom0_cpu_ns),
-        F_ANY(hv_host, cpu_mhz))));
+        F_ANY(hv_host, cpu_mhz),
+        F_ANY(hv_host, cpu_kind),
+        F_UINT(hv_host, node_cores, CPUS_MAX),
+        F_UINT(hv_host, node_free_kb, KB_MAX),
+        F_BOOL(hv_host, has_runqueues),
+        F_BOOL(hv_host, needs_tables))));
 
 const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(hv_guest, domid),
@@ -142,7 +147,11 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_guest, not_live, HV_NOT_LIVE_FAILED),
     F_ANY(hv_guest, scan_ms),
     F_BOOL(hv_guest, awaits_scan),
-    F_OPTIONAL(F_BOOL(hv_guest, parked), F_TEXT(hv_guest, vlans))));
+    F_OPTIONAL(F_BOOL(hv_guest, parked), F_TEXT(hv_guest, vlans),
+        F_OPTIONAL(
+            F_BOOL(hv_guest, is_spread),
+            F_UINT(hv_guest, cpus, CPUS_MAX),
+            F_BOOL(hv_guest, has_whole_pool)))));
 
 const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_event, kind, HV_EV_UPDATE_IGNORED),

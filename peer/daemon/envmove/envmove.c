@@ -124,18 +124,14 @@ static unsigned hosts(void *arg, const struct vi_id *env_id, const struct vi_id 
     return k;
 }
 
-static uint32_t speed(void *arg, const struct vi_id *host)
+static bool load(void *arg, const struct vi_id *host, struct policy_load *out)
 {
     struct daemon *d = arg;
     struct gossip_summary s;
-    struct policy_load load;
 
-    if (vi_id_equal(host, &d->me.id))
-        return policy_own_load(d->policy)->speed;
-    if (!gossip_summary_get(d->gossip, daemon_now(), host, &s) ||
-        policy_summary_decode(&load, s.bytes, s.len))
-        return 0;
-    return load.speed;
+    *out = *policy_own_load(d->policy);
+    return vi_id_equal(host, &d->me.id) || (gossip_summary_get(d->gossip, daemon_now(), host, &s) &&
+                                            !policy_summary_decode(out, s.bytes, s.len));
 }
 
 static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double pct,
@@ -429,7 +425,7 @@ void envmove_settings(struct daemon *d, struct envmove_config *out)
                                      .env = env,
                                      .allows = allows,
                                      .hosts = hosts,
-                                     .speed = speed,
+                                     .load = load,
                                      .domains = domains,
                                      .look = look,
                                      .guest = guest,

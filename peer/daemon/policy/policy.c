@@ -141,6 +141,8 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->weight = g->weight;
     p->own_weight = g->own_weight;
     p->cap = g->parked ? turn_cap(g->vcpus) : g->cap;
+    p->cpus = g->cpus;
+    p->has_whole_pool = g->has_whole_pool;
     p->has_turn = queue_places(d, g, e);
     p->cpu_time_ns = g->cpu_time_ns;
     memcpy(p->io_bytes, g->io_bytes, sizeof p->io_bytes);
@@ -251,8 +253,16 @@ static void warn_of_shortage(struct daemon *d)
         [POLICY_COPYING] = "wait, or stop another guest",
     };
     struct policy_shortage s;
+    struct policy_stranded x;
+    bool stays = policy_unrelieved(d->policy, &s);
+    bool is_left_to_people = stays ? !strcmp(s.of, "CPU") : policy_own_load(d->policy)->observes;
 
-    if (policy_unrelieved(d->policy, &s))
+    if (is_left_to_people && policy_stranded(d->policy, NULL, &x))
+        daemon_warn(
+            d, WARN_SHORTAGE,
+            "%s gets %.0f %% of the CPU time that it wants, beside idle CPUs, because %s: %s",
+            x.guest, 100 * x.served, x.cause, x.remedy);
+    else if (stays)
         daemon_warn(d, WARN_SHORTAGE, "this host is short of %s, and %s stays: %s; %s", s.of,
                     s.guest, s.why, remedies[s.obstacle]);
     else
@@ -270,8 +280,13 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     s->cpus = host_machine(d)->cpus;
     s->cores = host_machine(d)->cores;
     s->dom0_vcpus = host_machine(d)->dom0_vcpus;
+    s->has_runqueues = host_machine(d)->has_runqueues;
     s->dom0_cpu_ns = host_guests(d)->dom0_cpu_ns;
-    s->speed = d->cfg.cpu_speed ? (uint32_t)d->cfg.cpu_speed : host_machine(d)->cpu_mhz;
+    s->speed = d->cfg.cpu_speed
+                   ? served_speed_of((uint32_t)d->cfg.cpu_speed, 0)
+                   : served_speed_of(host_machine(d)->cpu_mhz, host_machine(d)->cpu_kind);
+    s->node_cores = host_machine(d)->node_cores;
+    s->node_free_kb = host_machine(d)->node_free_kb;
     s->total_kb = host_machine(d)->total_kb;
     s->free_kb = host_machine(d)->free_kb;
     s->dom0_kb = host_machine(d)->dom0_kb;
@@ -655,7 +670,7 @@ void policy_write_load(struct daemon *d, struct vi_writer *w)
     put_number(w, "cpu_demand_pct", l->demand_pct);
     put_number(w, "cpu_entitled_pct", l->entitled_pct);
     if (l->speed)
-        put_uint(w, "cpu_speed_mhz", l->speed);
+        put_uint(w, "cpu_speed_mhz", served_mhz(l->speed));
     put_number(w, "memory_total_mib", MIB(l->total_kb));
     put_number(w, "memory_charged_mib", MIB(l->charged_kb));
     put_number(w, "memory_free_mib", MIB(l->free_kb));
@@ -698,7 +713,7 @@ void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi
     put_number(w, "cpu_capacity_pct", l.capacity_pct);
     put_number(w, "cpu_demand_pct", l.demand_pct);
     if (l.speed)
-        put_uint(w, "cpu_speed_mhz", two_digits(l.speed));
+        put_uint(w, "cpu_speed_mhz", two_digits(served_mhz(l.speed)));
     put_number(w, "memory_total_mib", MIB(l.total_kb));
     put_number(w, "memory_free_mib", MIB(l.free_kb));
     put_uint(w, "guests", l.guests);

@@ -113,6 +113,7 @@ static void write_bandwidth(struct daemon *d, struct vi_writer *w, const struct 
 void policy_write_conditions(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
 {
     const struct env *e = envs_of_guest(d, g);
+    struct policy_stranded stranded;
     struct policy_view v;
 
     put_map(w, "conditions");
@@ -124,6 +125,10 @@ void policy_write_conditions(struct daemon *d, struct vi_writer *w, const struct
         write_bandwidth(d, w, e);
     put_text_if_any(w, "datapath", ethernet_bottleneck(d));
     put_text_if_any(w, "datapath_remedy", ethernet_bottleneck_remedy(d));
+    if (policy_stranded(d->policy, &g->uuid, &stranded)) {
+        put_text(w, "cpu_wait_cause", stranded.cause);
+        put_text(w, "cpu_wait_remedy", stranded.remedy);
+    }
 
     if (policy_view(d->policy, daemon_now(), &g->uuid, &v)) {
         put_flag(w, "short_of_memory", v.short_of_memory);

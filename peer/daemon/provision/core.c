@@ -247,7 +247,7 @@ static int load_guest(struct provision *m, vi_time now, const struct vi_id *key,
         return VI_EFULL;
 
     g->is = r;
-    g->used = provision_guest_measure(g);
+    g->used = provision_guest_measure(m, g);
     g->phase = PHASE_MAKING;
     g->heard = now; /* gives the job time to ask */
     /* The agent may still be making what it was asked for before the restart. */

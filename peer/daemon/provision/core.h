@@ -226,6 +226,8 @@ struct provision_hooks {
     /* Is there memory for a guest beside what the core has given away already? Returns 0 or an
      * error with its reason. */
     int (*can_take)(void *arg, uint64_t kb, uint64_t promised_kb, char *why, size_t cap);
+    /* What the hypervisor needs for that guest beside its memory. May be NULL. */
+    uint64_t (*tables_kb)(void *arg, const struct hv_description *d);
     /* Living hosts of that domain that take guests, as they are now. Returns how many, or VI_EAGAIN
      * while they are being asked. Another domain may refuse: then it returns an error with why. */
     int (*candidates)(void *arg, const struct provision_search *s,

@@ -115,14 +115,15 @@ static void operate(struct provision *m, vi_time now, struct provision_guest *g,
 
 /* ---- a job's questions ---- */
 
-bool provision_guest_measure(struct provision_guest *g)
+bool provision_guest_measure(const struct provision *m, struct provision_guest *g)
 {
     struct hv_description d;
     if (hv_description_decode(&d, g->is.description, g->is.len))
         return false;
 
     memcpy(g->is.name, d.name, sizeof g->is.name);
-    g->kb = d.target_kb;
+    g->kb =
+        d.target_kb + (m->cfg.hooks.tables_kb ? m->cfg.hooks.tables_kb(m->cfg.hooks.arg, &d) : 0);
     return true;
 }
 
@@ -144,7 +145,7 @@ static struct provision_guest *new_guest(struct provision *m, vi_time now, const
     g->is.disks = q->disks;
     g->is.len = q->len;
     memcpy(g->is.description, q->description, q->len);
-    if (!provision_guest_measure(g))
+    if (!provision_guest_measure(m, g))
         g->is.len = 0;
     return g;
 }

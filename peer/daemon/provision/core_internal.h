@@ -340,7 +340,7 @@ void provision_guest_tick(struct provision *m, vi_time now);
 struct provision_guest *provision_guest_find(struct provision *m, const struct vi_id *uuid);
 struct provision_guest *provision_guest_place(struct provision *m);
 /* Takes the room that it needs from its description. False: that can't be read. */
-bool provision_guest_measure(struct provision_guest *g);
+bool provision_guest_measure(const struct provision *m, struct provision_guest *g);
 const char *provision_state_word(enum provision_state s);
 
 /* core_shown.c */

@@ -70,6 +70,11 @@ static int can_take(void *arg, uint64_t kb, uint64_t made_kb, char *why, size_t 
     return host_has_memory(arg, HOST_BY_HANDOVER | HOST_BY_LEASE, kb, made_kb, why, cap);
 }
 
+static uint64_t tables_kb(void *arg, const struct hv_description *desc)
+{
+    return host_machine(arg)->needs_tables ? hv_tables_kb(desc->vcpus, desc->max_kb) : 0;
+}
+
 static unsigned hosts_abroad(struct daemon *d, const struct env *e, bool given_up,
                              struct vi_id *out, unsigned most)
 {
@@ -237,6 +242,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .forget = forget,
                                        .env_open = env_open,
                                        .can_take = can_take,
+                                       .tables_kb = tables_kb,
                                        .candidates = candidates,
                                        .is_revoked = is_revoked,
                                        .newcomers = provision_newcomers,

@@ -121,7 +121,7 @@ static double dormant_pct(const struct guest_state *g, vi_time now)
 
 void capacity_count_dormant(struct policy *p, vi_time now, const struct policy_snapshot *s)
 {
-    p->load.dormant_pct = s->reserved_pct;
+    p->load.dormant_pct = s->reserved_pct + policy_barred_pct(p);
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
         p->load.dormant_pct += dormant_pct(g, now);
 }

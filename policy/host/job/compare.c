@@ -46,11 +46,34 @@ static double served_beside(const struct policy *p, const struct guest_state *g,
                            visitors_promised_part(p, g));
 }
 
+static double sharing_of(const struct policy_load *l, double demand_pct)
+{
+    const struct served_cores cores = served_cores_of(l);
+    return served_sharing(&cores, demand_pct);
+}
+
+double compare_pace(const struct policy *p, const struct guest_state *g,
+                    const struct policy_load *there)
+{
+    return served_speed(there->speed, p->load.speed) *
+           sharing_of(there, demand_of(g, there) + g->demand_pct) /
+           sharing_of(&p->load, p->load.demand_pct);
+}
+
+bool compare_is_narrow(const struct policy *p, const struct guest_state *g,
+                       const struct policy_load *there)
+{
+    double all_pct = policy_capped(100.0 * g->in.vcpus, g->in.cap);
+    double rivals_pct = visitors_rivalry_pct(p, g) - g->demand_pct;
+
+    return WORTHWHILE * served_part(served_limit_pct(there->capacity_pct), all_pct) <
+           served_part(policy_capacity(p), rivals_pct + all_pct);
+}
+
 double compare_there(const struct policy *p, const struct guest_state *g,
                      const struct policy_load *there)
 {
-    return served_beside(p, g, there, demand_of(g, there)) *
-           served_speed(there->speed, p->load.speed);
+    return served_beside(p, g, there, demand_of(g, there)) * compare_pace(p, g, there);
 }
 
 bool compare_may_crowd(const struct policy *p, const struct guest_state *g)
@@ -58,17 +81,24 @@ bool compare_may_crowd(const struct policy *p, const struct guest_state *g)
     return WORTHWHILE * served_here(p, g) <= 1;
 }
 
+static double work_pct(const struct policy_load *l, double capacity_pct, double demand_pct)
+{
+    return fmin(demand_pct, capacity_pct) * sharing_of(l, demand_pct);
+}
+
 double compare_gain(const struct policy *p, const struct guest_state *g,
                     const struct policy_load *there)
 {
     double here = capacity_obtainable(p), others = demand_of(g, there);
     double staying = visitors_rivalry_pct(p, g);
-    double lost_here = fmin(staying, here) - fmin(staying - g->demand_pct, here);
-    double won_there = fmin(others + g->demand_pct, capacity_with(p, g, there)) -
-                       fmin(others, there->capacity_pct);
+    double lost_here =
+        work_pct(&p->load, here, staying) - work_pct(&p->load, here, staying - g->demand_pct);
+    double won_there = work_pct(there, capacity_with(p, g, there), others + g->demand_pct) -
+                       work_pct(there, there->capacity_pct, others);
 
     double times = compare_there(p, g, there) / served_here(p, g);
-    double together = won_there * served_speed(there->speed, p->load.speed) - lost_here;
+    double together = (won_there * served_speed(there->speed, p->load.speed) - lost_here) /
+                      sharing_of(&p->load, staying);
     double own = g->demand_pct * (compare_there(p, g, there) - served_here(p, g));
     bool evens_out =
         times >= UNEVEN && job_is_busy(g) && together >= -(1 - SERVED_ENOUGH) * g->demand_pct;

@@ -5,6 +5,12 @@
 
 #include "policy/host/internal.h"
 
+/* How many times as much the guest would do there in each second on a CPU. */
+double compare_pace(const struct policy *p, const struct guest_state *g,
+                    const struct policy_load *there);
+/* Is that host so small that the guest would be slower than here once all its vCPUs are busy? */
+bool compare_is_narrow(const struct policy *p, const struct guest_state *g,
+                       const struct policy_load *there);
 /* The part of its demand that the guest would get there, at this host's speed. */
 double compare_there(const struct policy *p, const struct guest_state *g,
                      const struct policy_load *there);

@@ -2,7 +2,6 @@
  * leaving its neighbours. So all hosts work out the same meeting place, and price the whole way. */
 #include "policy/host/job/gather.h"
 
-#include "policy/host/cores.h"
 #include "policy/host/job/job.h"
 #include "policy/host/job/served.h"
 #include "policy/host/payoff.h"
@@ -27,7 +26,7 @@ static bool has_room_for_all(const struct policy *p, const struct guest_state *g
     unsigned coming = job_guests(g) - ranks_on(p, g, host);
 
     return !l->draining && l->free_kb >= coming * g->in.current_kb &&
-           l->demand_pct + coming * g->demand_pct <= served_limit_pct(cores_unshared_pct(p, l)) &&
+           l->demand_pct + coming * g->demand_pct <= served_limit_pct(served_cores_of(l).own_pct) &&
            served_speed(l->speed, p->load.speed) >= 1;
 }
 

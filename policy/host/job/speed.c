@@ -4,7 +4,6 @@
 
 #include <math.h>
 
-#include "policy/host/cores.h"
 #include "policy/host/job/capacity.h"
 #include "policy/host/job/compare.h"
 #include "policy/host/job/job.h"
@@ -33,7 +32,7 @@ static double gain(const struct policy *p, const struct guest_state *g, const st
     double seconds = (double)g->saturated_for / VI_SEC - payoff_seconds(p, g, host);
 
     if (!is_faster(p, there) ||
-        !served_fits(cores_unshared_pct(p, there), there->demand_pct, g->demand_pct))
+        !served_fits(served_cores_of(there).own_pct, there->demand_pct, g->demand_pct))
         return 0;
     return compare_gain(p, g, there) * seconds - payoff_parting_loss(p, g, host, seconds) -
            payoff_clock_loss(p, g, host);
@@ -72,7 +71,7 @@ static double best_gain(struct policy *p, vi_time now, const struct guest_state 
     for (unsigned i = 0; i < p->n_peers; i++) {
         struct policy_peer q = p->peers[i];
         double with_it = gain(p, g, &q.id, &q.load);
-        double idle_pct = served_limit_pct(cores_unshared_pct(p, &q.load)) - q.load.demand_pct;
+        double idle_pct = served_limit_pct(served_cores_of(&q.load).own_pct) - q.load.demand_pct;
 
         q.age = 0; /* the choice asks for a new summary if it needs one */
         if (with_it <= 0 || (g->in.has_standby && !policy_swaps(g, &q.id)) ||

@@ -135,11 +135,9 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
     return survey_domains(all, n, kb, pct, out, most);
 }
 
-static uint32_t speed(void *arg, const struct vi_id *host)
+static bool load_of(void *arg, const struct vi_id *host, struct policy_load *out)
 {
-    struct policy_load load;
-
-    return vn_policy_load_of(vn_of(arg), host, &load) ? load.speed : 0;
+    return vn_policy_load_of(vn_of(arg), host, out);
 }
 
 /* ---- this host ---- */
@@ -222,7 +220,7 @@ void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
                                       .representative = representative,
                                       .env = env,
                                       .hosts = hosts,
-                                      .speed = speed,
+                                      .load = load_of,
                                       .domains = domains,
                                       .look = look,
                                       .guest = guest,

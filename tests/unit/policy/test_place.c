@@ -12,7 +12,8 @@ static struct place_site site(unsigned hosts, unsigned busy, uint32_t speed)
     struct place_site s = {.n = hosts};
 
     for (unsigned i = 0; i < hosts; i++)
-        s.host[i] = (struct place_host){64 * GIB, 32 * GIB, 790, i < busy ? 800 : 2, speed, 0, 0};
+        s.host[i] =
+            (struct place_host){64 * GIB, 32 * GIB, 790, i < busy ? 800 : 2, .speed = speed};
     return s;
 }
 
@@ -38,6 +39,60 @@ static void a_slow_host_comes_last_but_before_a_full_one(void **unused)
     s.host[1].speed = 1800;
     assert_true(place_is_better(&node, &s.host[2], &s.host[1]));
     assert_true(place_is_better(&node, &s.host[1], &s.host[0]));
+}
+
+static void the_neighbours_loss_counts(void **unused)
+{
+    const struct place_guest small = {GIB, 2};
+    struct place_site s = site(2, 1, 3200);
+    (void)unused;
+
+    s.host[1].speed = 2000;
+    assert_true(place_is_better(&small, &s.host[1], &s.host[0]));
+}
+
+static struct place_host server(uint32_t cores, uint32_t speed, uint32_t node_cores,
+                                uint64_t node_kb)
+{
+    return place_host_of(&(struct policy_load){.total_kb = 256 * GIB,
+                                               .free_kb = 200 * GIB,
+                                               .capacity_pct = 200.0 * cores - 2,
+                                               .cores = cores,
+                                               .speed = speed,
+                                               .node_cores = node_cores,
+                                               .node_free_kb = node_kb});
+}
+
+static void cores_count_before_the_clock_rate(void **unused)
+{
+    struct place_host host[] = {server(28, 2600, 0, 0), server(112, 2000, 0, 0)};
+    (void)unused;
+
+    for (unsigned i = 0; i < 7; i++)
+        host[place_is_better(&node, &host[1], &host[0])].planned++;
+    assert_int_equal(host[0].planned, 3);
+}
+
+static void a_guest_goes_where_it_fits_one_node(void **unused)
+{
+    struct place_host fits = server(16, 0, 8, 100 * GIB);
+    const struct place_host narrow = server(32, 0, 4, 100 * GIB), full = server(32, 0, 16, GIB);
+    (void)unused;
+
+    for (fits.planned = 0; fits.planned < 2; fits.planned++)
+        assert_true(place_is_better(&node, &fits, &narrow) && place_is_better(&node, &fits, &full));
+    assert_true(place_is_better(&node, &narrow, &fits)); /* it would share cores there */
+}
+
+static void nodes_leave_for_idle_cores(void **unused)
+{
+    struct place_site home = {1, {server(8, 0, 0, 0)}}, away = home;
+    (void)unused;
+
+    assert_false(leaves(1, home, away));
+    home.host[0].claimed_pct = 800;
+    assert_true(leaves(1, home, away));
+    assert_false(leaves(1, home, home));
 }
 
 static void nodes_leave_only_a_home_that_lacks_cpus(void **unused)
@@ -99,6 +154,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(idle_cpus_count_before_free_memory),
         cmocka_unit_test(a_slow_host_comes_last_but_before_a_full_one),
+        cmocka_unit_test(the_neighbours_loss_counts),
+        cmocka_unit_test(cores_count_before_the_clock_rate),
+        cmocka_unit_test(a_guest_goes_where_it_fits_one_node),
+        cmocka_unit_test(nodes_leave_for_idle_cores),
         cmocka_unit_test(nodes_leave_only_a_home_that_lacks_cpus),
         cmocka_unit_test(nodes_count_only_on_what_the_lender_leaves),
         cmocka_unit_test(nodes_do_not_leave_for_their_homes_visitors),

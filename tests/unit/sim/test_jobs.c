@@ -74,6 +74,26 @@ static void a_job_does_not_leave_for_slower_hosts(void **unused)
         play(SITES("slow 2 50%") "run 400s\n" VISITOR "stage job\n" ANCHORED("2", "9000s")), 0);
 }
 
+/* Two jobs share the cores of a host, although it has a thread for each vCPU. */
+#define SHARING(cores_away)                                                                        \
+    "name jobs\ndom0 2%\nlink 10Gb/s\nrun 1800s\ndomain home hosts 1 cpus 16 cores 8 memory "      \
+    "64GB\n"                                                                                       \
+    "domain away hosts 1 cpus 16 cores " cores_away " memory 64GB\n"                               \
+    "environment job in home guests 1 vcpus 8 spins\nstage job\n" ANCHORED("1", "9000s")
+
+static void a_job_leaves_for_idle_cores(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SHARING("8")), 1);
+    assert_false(is_at_home());
+}
+
+static void a_job_does_not_leave_for_idle_threads(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SHARING("4")), 0);
+}
+
 static void a_job_does_not_leave_over_a_link_that_it_outwrites(void **unused)
 {
     (void)unused;
@@ -189,6 +209,8 @@ int main(void)
         cmocka_unit_test_teardown(it_returns_when_the_job_has_ended, tear_down),
         cmocka_unit_test_teardown(a_job_does_not_leave_for_slower_hosts, tear_down),
         cmocka_unit_test_teardown(a_job_does_not_leave_over_a_link_that_it_outwrites, tear_down),
+        cmocka_unit_test_teardown(a_job_leaves_for_idle_cores, tear_down),
+        cmocka_unit_test_teardown(a_job_does_not_leave_for_idle_threads, tear_down),
         cmocka_unit_test_teardown(a_job_is_made_where_the_cpus_are, tear_down),
         cmocka_unit_test_teardown(the_lenders_job_is_not_slowed, tear_down),
         cmocka_unit_test_teardown(a_displaced_job_waits_before_it_crowds_its_home, tear_down),

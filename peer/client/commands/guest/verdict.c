@@ -166,7 +166,8 @@ static void judge_cpu(const struct verdict_facts *f, struct guest_verdict *v)
 {
     const struct verdict_cpu *c = &f->cpu;
     bool at_cap = c->cap_pct < 100 * c->vcpus && reaches(c->used_pct, c->cap_pct);
-    bool waits = c->wait_pct >= CPU_WAIT_PART * fmax(c->used_pct + c->wait_pct, 100);
+    bool waits =
+        c->wait_cause[0] || c->wait_pct >= CPU_WAIT_PART * fmax(c->used_pct + c->wait_pct, 100);
     if (!at_cap && !waits && !reaches(c->used_pct, 100 * c->vcpus))
         return;
 
@@ -178,6 +179,10 @@ static void judge_cpu(const struct verdict_facts *f, struct guest_verdict *v)
         SAY(x->remedy, "Lift the cap, on its host.");
         if (!f->by_uuid)
             SAY(x->command, "xl sched-credit2 -d %s -c 0", f->guest);
+    } else if (c->wait_cause[0]) {
+        SAY(x->text, "it waits for %.0f %% of a CPU beside idle ones, because %s.", c->wait_pct,
+            c->wait_cause);
+        SAY(x->remedy, "On its host, %s.", c->wait_remedy);
     } else if (waits) {
         SAY(x->text, "it gets %.0f %% of a CPU, and waits for %.0f %% more.", c->used_pct,
             c->wait_pct);

@@ -28,6 +28,7 @@ struct verdict_facts {
     } memory;
     struct verdict_cpu {
         double vcpus, used_pct, wait_pct, cap_pct, host_pct;
+        char wait_cause[VERDICT_NAME], wait_remedy[VERDICT_NAME]; /* if it waits beside idle CPUs */
     } cpu;
     struct verdict_disk {
         bool saturated;

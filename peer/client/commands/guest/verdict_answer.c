@@ -88,6 +88,9 @@ static void read_conditions(struct verdict_facts *f, const msgpack_object *is)
     read_load(f, cli_get(is, "load"));
     f->can_migrate &= !cli_is_true(is, "alone");
 
+    READ_TEXT(f->cpu.wait_cause, is, "cpu_wait_cause");
+    READ_TEXT(f->cpu.wait_remedy, is, "cpu_wait_remedy");
+
     f->memory.host_is_short = cli_is_true(is, "short_of_memory");
     f->memory.thrashes = cli_is_true(is, "thrashes");
     f->memory.kill_age_s = number(is, "kill_age_s");

@@ -1,4 +1,6 @@
 /* Checks a guest's size against the hosts, and against what it boots. */
+#include <math.h>
+
 #include "peer/daemon/provision/internal.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -14,7 +16,7 @@ void provision_check_size(struct daemon *d, const struct provision_size *s, bool
     struct provision_host hosts[PROVISION_HOSTS];
     const struct hv_host *here = host_machine(d);
     unsigned long long kb = here->total_kb - (here->no_dom0_mem ? 0 : here->dom0_kb);
-    double cpus = here->cpus;
+    double cpus = here->cpus, node_cores = 0;
 
     for (unsigned i = provision_candidates(d, &(struct place_guest){s->kb, s->vcpus}, hosts);
          i--;) {
@@ -22,6 +24,8 @@ void provision_check_size(struct daemon *d, const struct provision_size *s, bool
             kb = hosts[i].is.total_kb;
         if (hosts[i].is.capacity_pct / 100 > cpus)
             cpus = hosts[i].is.capacity_pct / 100;
+        node_cores = fmax(node_cores, hosts[i].is.node_cores ? hosts[i].is.node_cores
+                                                             : hosts[i].is.capacity_pct / 100 + 1);
     }
 
     if (kb && s->kb > kb)
@@ -37,6 +41,11 @@ void provision_check_size(struct daemon *d, const struct provision_size *s, bool
     if (cpus > 0 && s->vcpus > cpus)
         objections_warn(f, "%u vCPUs make a guest slow, since the largest host has %.0f CPUs",
                         s->vcpus, cpus);
+    else if (node_cores > 0 && s->vcpus > node_cores)
+        objections_warn(f,
+                        "%u vCPUs fit no NUMA node, so memory is slower: several guests of %.0f "
+                        "vCPUs may be faster",
+                        s->vcpus, floor(node_cores));
 }
 
 static unsigned long long mib_of(struct daemon *d, const uint8_t hash[HV_HASH_SIZE])

@@ -62,6 +62,41 @@ static void test_the_faster_host_is_taken(void **state)
     assert_ptr_equal(begin((struct job){.run_time_s = HOUR})->node[0].host, &w.host[1]);
 }
 
+static void open_with_threads(unsigned hosts)
+{
+    open_world(hosts, 0);
+    EACH_HOST (h)
+        h->cores = CPUS / 2;
+    run_for(SOON);
+}
+
+static void test_cores_are_taken_before_threads(void **state)
+{
+    (void)state;
+    open_with_threads(3);
+    struct job *wide = begin((struct job){.nodes = 4, .vcpus = 2, .run_time_s = HOUR});
+    begin((struct job){.nodes = 1, .vcpus = 4, .run_time_s = HOUR});
+
+    assert_int_equal(hosts_of(wide), 2);
+    EACH_HOST (h)
+        assert_int_equal(busy_cpus(h), CPUS / 2);
+}
+
+static void test_a_job_leaves_shared_cores_for_idle_ones(void **state)
+{
+    (void)state;
+    open_with_threads(2);
+    struct job *brief = begin((struct job){.nodes = 1, .vcpus = 4, .run_time_s = HOUR});
+    struct job *first = begin((struct job){.nodes = 1, .vcpus = 4, .run_time_s = HOUR});
+    struct job *second = begin((struct job){.nodes = 1, .vcpus = 4, .run_time_s = HOUR});
+    struct job *beside = second->node[0].host == first->node[0].host ? first : brief;
+
+    end_job(beside == first ? brief : first);
+    run_for(5 * VI_MIN);
+    assert_ptr_not_equal(second->node[0].host, beside->node[0].host);
+    assert_int_equal(second->migrations + beside->migrations, 1);
+}
+
 static void test_a_job_that_never_fits_is_refused_with_the_cause(void **state)
 {
     static const struct {
@@ -523,6 +558,8 @@ int main(void)
         WORLD_TEST(test_the_faster_host_is_taken),
         WORLD_TEST(test_a_job_that_never_fits_is_refused_with_the_cause),
         WORLD_TEST(test_a_job_waits_for_memory),
+        WORLD_TEST(test_cores_are_taken_before_threads),
+        WORLD_TEST(test_a_job_leaves_shared_cores_for_idle_ones),
         WORLD_TEST(test_a_short_job_parks_a_long_one),
         WORLD_TEST(test_a_long_job_waits_for_a_short_one),
         WORLD_TEST(test_only_the_last_job_is_parked),

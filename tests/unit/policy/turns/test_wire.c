@@ -47,6 +47,8 @@ static void draw_room(struct turn_room *r)
     r->cpus = up_to(65536);
     r->lent = up_to(65536);
     r->all_cpus = up_to(65536);
+    r->threads = up_to(65536);
+    r->yield_pct = up_to(100);
     r->kb = draw_bits(42);
     r->all_kb = draw_bits(42);
     r->speed = (uint32_t)draw_bits(32);
@@ -108,6 +110,7 @@ static void draw_answer(struct turn_msg *m)
     m->answer.is = up_to(ANSWER_PLACED);
     m->answer.why = up_to(TURN_WHYS - 1);
     m->answer.quote.speed = (uint32_t)draw_bits(32);
+    m->answer.quote.sharing_loss = up_to(3) / 4.0;
     m->answer.quote.hosts = up_to(TURN_NODES);
     m->answer.quote.harm = up_to(8000) / 8.0;
     draw_id(&m->answer.domain);

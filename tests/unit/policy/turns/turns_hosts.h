@@ -69,7 +69,7 @@ struct host {
     vi_time silent_since; /* it is dead or cut off; 0: it isn't */
     bool is_cut_off, observes;
     bool is_mute; /* its messages about turns are lost, but it is known to live */
-    uint32_t speed;
+    uint32_t speed, cores;
     unsigned gib, n;
     struct node *guest[GUESTS_MOST];
 };
@@ -399,6 +399,7 @@ static inline void evaluate(struct host *h)
 {
     struct policy_guest guests[GUESTS_MOST];
     struct policy_snapshot s = {.cpus = CPUS,
+                                .cores = h->cores,
                                 .speed = h->speed,
                                 .total_kb = h->gib * GIB,
                                 .free_kb = free_kb(h),
