@@ -71,6 +71,14 @@ def mean_case(found, mean):
     return case
 
 
+def threads_case(found):
+    """The cores are just full on average, where small gains tempt most."""
+    for system in ("static", "violin"):
+        days = [job.result() for day in found for job in start(day, system, ("--case", "threads", "--mean", 0.95))]
+        for metric, unit in {**UNITS, "shared_pct": "%"}.items():
+            report.add("threads", system, metric, unit, [statistics.fmean(r[metric] for r in days)])
+
+
 # Beloglazov and Buyya's local regression with minimum migration time on 3 March 2011, as published
 LR_MMT = {"migrations": 27859, "energy_kwh": 163.5, "slatah_pct": 5.86}
 PACK_UNITS = {"migrations": "moves", "energy_kwh": "kWh", "slatah_pct": "%", "pdm_pct": "%", "hosts_on_mean": "hosts",
@@ -92,6 +100,7 @@ def pack_case(found):
 # The most that violin should need; for balancing in the mean of all days.
 AIMS = {"mean-0.50": {"moves_per_guest_day": 0.018, "overload_pct": 0.045, "returns": 0},
         "mean-0.60": {"moves_per_guest_day": 0.055, "overload_pct": 0.14, "returns": 0},
+        "threads": {"moves_per_guest_day": 1, "returns": 0},
         "pack-800": {"migrations": 5709, "energy_kwh": 148, "slatah_pct": 2.4, "unserved_pct": 1.05, "returns": 0}}
 
 
@@ -132,6 +141,8 @@ def main():
             "returns": "moves to a host that the guest left less than 30 minutes before",
             "mean-0.50, mean-0.60": "hosts of 4 CPUs, guests of one, as many hosts as make that mean utilisation, guests dealt round "
                                     "robin in the order of names, 1 GiB each; the case without a day is the mean of all days",
+            "threads": "hosts of 8 cores and 16 threads, guests of 4 vCPUs and 4 GiB, which want 0.95 of the cores on average; "
+                       "shared_pct: work that is lost on further threads by `smt-yield`, of all demand",
             "pack-800": "800 hosts and the guests' sizes of CloudSim's PlanetLab setting (tests/sim/trace/cloudsim.c), the first places by full "
                         "size; from then on memory is no limit, as there; slatah_pct: share of the time of hosts that are on with more "
                         "demand than capacity; energy: SPECpower, none for a host without guests",
@@ -142,11 +153,13 @@ def main():
             "emptied, emptied_after_filling": "how often a host became empty; how often it was one to which a guest had moved",
             "violin": "the policy cores with their defaults, an evaluation every 5 s, summaries as old as gossip makes them, moves at 50 MiB/s"}}
     cases = [(mean_case(found, 0.50), 4), (mean_case(found, 0.60), 10)]
+    threads_case(found)
     packed = None if QUICK else pack_case(found)
     report.write()
     for case, part in cases:
         aims(case, part)
         fixed_aims(case, "mean of all days")
+    fixed_aims("threads", "mean of all days")
     if packed:
         fixed_aims("pack-800", packed + ("" if "20110303" in packed else " (not the day of the published figures)"))
 

@@ -23,15 +23,16 @@ static const struct ts_system *read_options(int argc, char **argv, struct option
     const struct command_option options[] = {
         {"--memory", .flag = &o->memory},
         {"--system", .text = &o->system, .shown = "NAME"},
-        {"--case", .text = &o->kind, .shown = "mean|pack"},
+        {"--case", .text = &o->kind, .shown = "mean|threads|pack"},
         {"--seed", .seed = &o->seed},
         {"--guests", .whole = &o->guests, .least = 2, .most = TRACE_GUESTS},
         {"--hosts", .whole = &o->hosts, .least = 2, .most = 1000},
         {"--mean", .real = &o->mean, .shown = "0.5"},
         {0}};
-    bool ok = command_options(argc, argv, options, &o->file, 1) >= 0 &&
-              (!strcmp(o->kind, "mean") || !strcmp(o->kind, "pack")) && o->mean > 0.05 &&
-              o->mean < 1;
+    bool ok =
+        command_options(argc, argv, options, &o->file, 1) >= 0 &&
+        (!strcmp(o->kind, "mean") || !strcmp(o->kind, "threads") || !strcmp(o->kind, "pack")) &&
+        o->mean > 0.05 && o->mean < 1;
 
     for (const struct ts_system *s = ts_systems; ok && s->name; s++)
         if (!strcmp(s->name, o->system))
@@ -68,6 +69,7 @@ static void show(const struct tw *w, bool pack)
     printf("hosts %u\nguests %u\nsteps %u\n", w->n_hosts, w->n_guests, TRACE_STEPS);
     printf("overload_pct %.6g\n", 100.0 * (double)y->overloaded / (double)y->host_steps);
     printf("unserved_pct %.6g\n", y->demanded > 0 ? 100 * y->unserved / y->demanded : 0);
+    printf("shared_pct %.6g\n", y->demanded > 0 ? 100 * y->shared / y->demanded : 0);
     printf("moves_per_guest_day %.6g\n", (double)y->moves / w->n_guests);
     printf("migrations %llu\nreturns %llu\nto_overload %llu\n", (unsigned long long)y->moves,
            (unsigned long long)y->returns, (unsigned long long)y->to_overload);
@@ -81,6 +83,14 @@ static void show(const struct tw *w, bool pack)
     printf("pdm_pct %.6g\n", y->wanted_s > 0 ? 100 * y->degraded_s / y->wanted_s : 0);
     printf("hosts_on_mean %.6g\nhosts_on_at_end %u\n", y->active_s / (TRACE_STEPS * TRACE_STEP_S),
            tw_active(w));
+}
+
+static bool open_world(struct tw *w, const struct trace *t, const struct options *o)
+{
+    if (!strcmp(o->kind, "pack"))
+        return tw_open_pack(w, t, o->hosts, o->memory);
+    return !strcmp(o->kind, "threads") ? tw_open_threads(w, t, o->mean)
+                                       : tw_open_mean(w, t, o->mean);
 }
 
 int command_trace(int argc, char **argv)
@@ -103,7 +113,7 @@ int command_trace(int argc, char **argv)
         ok = read_trace(o.file, &t);
     else
         trace_generate(&t, o.guests, o.seed);
-    if (ok && !(pack ? tw_open_pack(&w, &t, o.hosts, o.memory) : tw_open_mean(&w, &t, o.mean))) {
+    if (ok && !open_world(&w, &t, &o)) {
         fprintf(stderr, "violin-sim: there are too few guests, or too few hosts for them\n");
         ok = false;
     }

@@ -87,6 +87,7 @@ static void evaluate(struct violin *v, unsigned host)
 {
     const struct tw_host *h = &v->w->host[host];
     struct policy_snapshot s = {.cpus = h->cpus,
+                                .cores = h->cores,
                                 .total_kb = h->kb,
                                 .free_kb = tw_free_kb(v->w, host),
                                 .guests = v->in,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "policy/policy.h"
 #include "tests/sim/engine/tools.h"
 
 #define GUEST_KB (UINT64_C(1024) * 1024)
@@ -19,7 +20,8 @@ void tw_open(struct tw *w, const struct trace *t, unsigned hosts)
         w->guest[g] = (struct tw_guest){.host = TW_NOWHERE, .moved_at = VI_NEVER};
 }
 
-bool tw_open_mean(struct tw *w, const struct trace *t, double mean)
+static bool open_alike(struct tw *w, const struct trace *t, double mean, struct tw_host host,
+                       unsigned vcpus)
 {
     double sum = 0;
     unsigned hosts;
@@ -27,18 +29,30 @@ bool tw_open_mean(struct tw *w, const struct trace *t, double mean)
     for (unsigned g = 0; g < t->n; g++)
         for (unsigned k = 0; k < TRACE_STEPS; k++)
             sum += t->guest[g].pct[k];
-    hosts = (unsigned)lround(sum / TRACE_STEPS / 400 / mean);
+    hosts = (unsigned)lround(vcpus * sum / TRACE_STEPS /
+                             (host.cores ? 100.0 * host.cores : host.capacity) / mean);
     if (hosts < 2)
         return false;
     tw_open(w, t, hosts);
     for (unsigned h = 0; h < hosts; h++)
-        w->host[h] = (struct tw_host){.capacity = 400, .cpus = 4, .kb = HOST_KB};
+        w->host[h] = host;
     for (unsigned g = 0; g < t->n; g++) {
-        w->guest[g].scale = 1;
-        w->guest[g].kb = GUEST_KB;
+        w->guest[g].scale = vcpus;
+        w->guest[g].kb = vcpus * GUEST_KB;
         tw_place(w, g, g % hosts);
     }
     return true;
+}
+
+bool tw_open_mean(struct tw *w, const struct trace *t, double mean)
+{
+    return open_alike(w, t, mean, (struct tw_host){.capacity = 400, .cpus = 4, .kb = HOST_KB}, 1);
+}
+
+bool tw_open_threads(struct tw *w, const struct trace *t, double mean)
+{
+    return open_alike(w, t, mean,
+                      (struct tw_host){.capacity = 1600, .cpus = 16, .cores = 8, .kb = HOST_KB}, 4);
 }
 
 void tw_close(struct tw *w)
@@ -161,6 +175,7 @@ void tw_settle_all(struct tw *w)
 static void tally_host(struct tw *w, unsigned host)
 {
     struct tw_host *h = &w->host[host];
+    const struct policy_load load = {.capacity_pct = h->capacity, .cores = h->cores};
     bool over = h->demand >= h->capacity;
 
     w->tally.host_steps++;
@@ -169,6 +184,7 @@ static void tally_host(struct tw *w, unsigned host)
     h->came = false;
     w->tally.demanded += h->demand;
     w->tally.unserved += over ? h->demand - h->capacity : 0;
+    w->tally.shared += fmin(h->demand, h->capacity) - served_work_pct(&load, h->demand);
     memmove(h->past + 1, h->past, sizeof h->past - sizeof h->past[0]);
     h->past[0] = fmin(h->demand, h->capacity);
 }

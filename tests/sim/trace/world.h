@@ -20,7 +20,8 @@
 
 struct tw_host {
     double capacity;
-    uint32_t cpus; /* as the policy is told; what they have more than the capacity is dom0's */
+    uint32_t cpus;  /* as the policy is told; what they have more than the capacity is dom0's */
+    uint32_t cores; /* 0: each CPU is one */
     uint64_t kb;
     const double *watts; /* at 0, 10, … 100 % of the capacity; NULL: not counted */
     unsigned *guest, n;
@@ -48,7 +49,7 @@ struct tw_guest {
 
 struct tw_tally {
     uint64_t host_steps, overloaded;
-    double demanded, unserved;            /* at steps */
+    double demanded, unserved, shared; /* at steps; shared: work lost on cores' further threads */
     uint64_t moves, returns, to_overload; /* to_overload: the destination was overloaded at the next
                                              step, though it wasn't before */
     uint64_t refused;                     /* moves that the destination did not accept */
@@ -73,6 +74,9 @@ void tw_open(struct tw *w, const struct trace *t, unsigned hosts);
  * capacity; guests are dealt round robin in the order of their names. 1 GiB a guest; memory never
  * limits. */
 bool tw_open_mean(struct tw *w, const struct trace *t, double mean);
+/* The same with hosts of 8 cores and 16 threads, and guests of 4 vCPUs and 4 GiB. The mean is a
+ * part of the cores. */
+bool tw_open_threads(struct tw *w, const struct trace *t, double mean);
 /* CloudSim's PlanetLab setting (cloudsim.c). memory: 4 GB a host count when guests move, too.
  */
 bool tw_open_pack(struct tw *w, const struct trace *t, unsigned hosts, bool memory);
