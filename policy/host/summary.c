@@ -16,7 +16,7 @@ enum { OBSERVES = 1, DRAINING = 2, LASTING = 4, PACKS = 8, SPREAD_SHIFT = 4 };
 /* The field `more`. */
 enum { PAUSED = 1, DRAINED = 2, CORES_SHIFT = 2, CORES_MASK = (1 << 14) - 1 };
 enum { SPEED_SHIFT = 16, DORMANT_SHIFT = 24, BYTE_MOST = 255 };
-/* Its upper half, which release 0.6 ignores. */
+/* Its upper half, which a reader can do without. */
 enum { DETAILS_SHIFT = 32, YIELD_SHIFT = 8, YIELD_MASK = 127, NODE_SHIFT = 15, NODE_MASK = 511 };
 enum { NODE_FREE_SHIFT = 24 }; /* in 255ths of the memory */
 enum { HAS_POOL = 1 };         /* in the field `storage` */

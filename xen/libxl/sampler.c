@@ -11,13 +11,14 @@
 
 #include "xen/libxl/internal.h"
 
-#define EVERY           (200 * VI_MSEC)
-#define EVERY_MOST      (2 * VI_SEC)
-#define PARTS           100 /* sampling takes at most one in so many parts of a CPU, up to EVERY_MOST */
+#define EVERY      (200 * VI_MSEC)
+#define EVERY_MOST (2 * VI_SEC)
+#define PARTS      100 /* sampling takes at most one in so many parts of a CPU, up to EVERY_MOST */
+#define AT_ONCE    128
+#define RESTS      (XEN_DOMINF_blocked | XEN_DOMINF_paused | XEN_DOMINF_shutdown | XEN_DOMINF_dying)
+
 #define PINS_EVERY      (2 * VI_SEC)
 #define PINS_EVERY_MOST (10 * VI_SEC)
-#define AT_ONCE         128
-#define RESTS           (XEN_DOMINF_blocked | XEN_DOMINF_paused | XEN_DOMINF_shutdown | XEN_DOMINF_dying)
 
 static void sample(struct backend *lx, vi_time now, const xc_domaininfo_t *info)
 {

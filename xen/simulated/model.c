@@ -10,8 +10,7 @@
 #include "xen/libxl/guest_memory.h"
 #include "xen/simulated/freezer.h"
 
-#define FIRST_DOMID     1
-#define SKIPPED_REPORTS 600
+#define FIRST_DOMID 1
 
 struct sim_model {
     struct sim_host_config host;
@@ -46,9 +45,9 @@ static uint64_t taken_kb(const struct sim_model *m)
 {
     uint64_t kb = m->host.dom0_kb;
     for (unsigned i = 0; i < m->n; i++)
-        kb += m->guests[i].current_kb +
-              (m->host.needs_tables ? hv_tables_kb(m->guests[i].cfg.vcpus, m->guests[i].cfg.max_kb)
-                                    : 0);
+        kb += m->guests[i].current_kb;
+    for (unsigned i = 0; m->host.needs_tables && i < m->n; i++)
+        kb += hv_tables_kb(m->guests[i].cfg.vcpus, m->guests[i].cfg.max_kb);
     return kb;
 }
 
@@ -123,50 +122,6 @@ static void count_io(struct sim_model *m, unsigned k, vi_time dt)
     m->io.busy_us[k] += (uint64_t)(all * served / speed * (double)dt);
 }
 
-static void report(struct sim_guest *g)
-{
-    uint64_t used = sim_has_kernel(g) ? (uint64_t)g->kernel.used_kb : g->cfg.load.used_kb;
-    if (g->cfg.load.reporter == SIM_HAS_AGENT)
-        sim_kernel_report(g);
-    if (g->cfg.load.reporter == SIM_HAS_TOOLS) {
-        char text[24];
-        int n = snprintf(text, sizeof text, "%llu",
-                         (unsigned long long)(used < g->current_kb ? g->current_kb - used : 0));
-        (void)hv_report_parse_tools(&g->report, text, (size_t)n, g->current_kb);
-    }
-    if (g->cfg.load.reporter != SIM_REPORTS)
-        return;
-
-    g->report.present = true;
-    g->report.by = HV_BY_VIOLIN;
-    g->report.hotplug = g->cfg.load.hotplug;
-    g->report.pressure.known = false;
-    g->report.sequence++;
-    g->report.total_kb = g->current_kb;
-    g->report.available_kb = used < g->current_kb ? g->current_kb - used : 0;
-    g->report.swap_used_kb = used > g->current_kb ? used - g->current_kb : 0;
-    g->report.steal_ms = g->steal_ns / 1000000;
-}
-
-/* Nobody sees the reports before the last one, and a simulator may leap over months. */
-static void skip_reports(struct sim_guest *g, vi_time until)
-{
-    if (until - g->next_report <= SKIPPED_REPORTS * SIM_REPORT_EVERY)
-        return;
-    g->next_report += SKIPPED_REPORTS * SIM_REPORT_EVERY;
-    if (g->cfg.load.reporter == SIM_REPORTS)
-        g->report.sequence += SKIPPED_REPORTS;
-}
-
-void sim_guest_offer(struct sim_guest *g)
-{
-    struct memory_watch *w = &g->kernel.watch;
-
-    (void)offer_keeper_step(&g->offer);
-    w->limit_kb = memory_offer_kb(&g->offer.node, (uint64_t)(w->last.at / VI_MSEC),
-                                  SIM_REPORT_EVERY / VI_MSEC);
-}
-
 void sim_model_advance(struct sim_model *m, vi_time now)
 {
     while (m->now < now) {
@@ -191,11 +146,8 @@ void sim_model_advance(struct sim_model *m, vi_time now)
             g->steal_ns += (uint64_t)((sim_cpu_wanted(g) - g->granted) * (double)dt * 10.0);
             if (g->state == HV_RUNNING && sim_has_kernel(g))
                 sim_kernel_run(g, m->now, dt);
-            if (g->state == HV_RUNNING && g->next_report <= m->now) {
-                report(g);
-                g->next_report = m->now + SIM_REPORT_EVERY;
-                skip_reports(g, now);
-            }
+            if (g->state == HV_RUNNING && g->next_report <= m->now)
+                sim_guest_report(g, m->now, now);
             if (g->report.pressure.known) {
                 offer_keeper_report(&g->offer, m->now, &g->report);
                 sim_guest_offer(g);

@@ -242,6 +242,8 @@ int sim_model_set_memory(struct sim_model *m, struct sim_guest *g,
  * then goes on here, it gets its target back. */
 void sim_model_send(struct sim_guest *g);
 void sim_model_sent(struct sim_guest *g);
+/* In reports.c: makes the report that is due now, while the model advances up to `until`. */
+void sim_guest_report(struct sim_guest *g, vi_time now, vi_time until);
 /* Call it after g->offer was told something. Writes the node, which the agent reads at once. */
 void sim_guest_offer(struct sim_guest *g);
 int sim_model_set_sched(struct sim_model *m, struct sim_guest *g, uint32_t weight, uint32_t cap);

@@ -221,7 +221,7 @@ static const struct key keys[] = {
             "share the rest. With 0, only what dom0 really uses counts."),
     K_WHOLE("cpu-speed", cpu_speed, 0, 0, 50000, "MHz",
             "How fast each CPU of this host is, compared with those of other hosts. Speeds within "
-            "15 % count as equal. With 0, it is the clock rate that Xen reports."),
+            "15 % count as equal. With 0, it is the clock rate, within one CPU model."),
     K_REAL("smt-yield", smt_yield, 0.25, 0, 1, NULL,
            "Part of a CPU that each further thread of a core adds. Busy guests that share cores "
            "migrate to idle ones. With 1, threads count as whole CPUs."),

@@ -13,6 +13,7 @@
 #define OWN   0xfc
 #define NEAR  0xf0
 
+static char line[] = "dom0_mem=2G";
 static struct backend lx;
 static struct backend_dom *const dom = &lx.doms[0];
 static struct domain {
@@ -43,7 +44,6 @@ int libxl_get_online_cpus(libxl_ctx *ctx)
 
 const libxl_version_info *libxl_get_version_info(libxl_ctx *ctx)
 {
-    static char line[] = "dom0_mem=2G";
     static const libxl_version_info v = {.commandline = line};
     (void)ctx;
     return &v;
