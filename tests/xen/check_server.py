@@ -168,8 +168,10 @@ def runqueues():
     facts.found(h1)
     h1.violin("env create job")
     h1.sh(f"""set -e; for n in $(seq 10 21); do xl create -q -p /dev/null "name='spin$n'" "type='pv'" memory=16 \\
-"kernel='/mnt/spinner/kernel'" "cpus='all,^0-3'" "vif=['mac=00:16:3e:09:01:$n,bridge={bridge(h1, "job")}']"; done
+vcpus=1 "kernel='/mnt/spinner/kernel'" "cpus='all,^0-3'" \\
+"vif=['mac=00:16:3e:09:01:$n,bridge={bridge(h1, "job")}']"; done
 for n in $(seq 10 21); do xl unpause spin$n; done""")
+    assert set(affinities()) == {"4-15"}, affinities()
     alone = slowest_pct(h1)
 
     h1.violin("mode auto")
