@@ -149,3 +149,15 @@ int file_replace(const char *path, const void *data, size_t len, unsigned flags)
     close(folder);
     return err;
 }
+
+void file_keep_room(const char *path, size_t bytes)
+{
+    struct stat st;
+    int fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd < 0)
+        return;
+
+    if (!fstat(fd, &st))
+        (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, st.st_size, (off_t)bytes);
+    close(fd);
+}

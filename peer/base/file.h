@@ -39,4 +39,8 @@ int file_replace(const char *path, const void *data, size_t len, unsigned flags)
 /* The same for a name in an open folder. */
 int file_replace_at(int folder, const char *name, const void *data, size_t len, unsigned flags);
 
+/* Gives the file so many bytes beyond its end, which no other program can take. Without that room,
+ * or without the file, nothing happens. */
+void file_keep_room(const char *path, size_t bytes);
+
 #endif

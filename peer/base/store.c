@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/stall.h"
 
 #define BUSY_MS      5000          /* that the other connection's write may take */
@@ -18,6 +19,7 @@
 #define BUSY_STEP_MS 10
 #define BUSY_TRIES   25        /* steps; then the disk is tried */
 #define LOG_NEEDS    (2 << 20) /* free bytes, for a write-ahead log of 256 pages and its index */
+#define JOURNAL_ROOM (2 << 20) /* bytes beyond the log's end: some hundred commits */
 
 struct store {
     sqlite3 *db;
@@ -578,6 +580,9 @@ int store_journal_put(struct store *s, const struct vi_id *handover, const void 
     sqlite3_stmt *st;
     if (len > STORE_RECORD_MAX)
         return VI_EINVAL;
+
+    /* SQLite has no lock on this file, which closing it would end. */
+    file_keep_room(sqlite3_filename_wal(sqlite3_db_filename(s->db, "main")), JOURNAL_ROOM);
     st = prepare(s, "INSERT INTO journal (handover, record) VALUES (?, ?)");
     bind_id(st, 1, handover);
     bind_blob(st, 2, record, len);

@@ -59,6 +59,7 @@ void store_defer_sync(struct store *s);
 int store_sync(struct store *s);
 
 /* ---- the handover journal: records of one handover in the order they were written ---- */
+/* It also sets disk space aside for the next records. */
 int store_journal_put(struct store *s, const struct vi_id *handover, const void *record,
                       size_t len);
 /* Calls `each` for all records of all handovers, in the order in which they were written. It

@@ -140,17 +140,23 @@ void handover_enter(struct handovers *s, vi_time now, struct handover *h, enum h
         fx->was = was;
 }
 
+void handover_report(struct handovers *s, struct handover *h, int err)
+{
+    struct handover_effect *fx = h->reported ? NULL : handover_push(s, h, HANDOVER_FX_OVER);
+
+    h->reported = true;
+    if (fx)
+        fx->err = err;
+}
+
 void handover_over(struct handovers *s, vi_time now, struct handover *h, int err)
 {
-    struct handover_effect *fx;
     if (h->over)
         return;
     h->over = true;
     h->undecided = false;
     h->since = now;
-    fx = handover_push(s, h, HANDOVER_FX_OVER);
-    if (fx)
-        fx->err = err;
+    handover_report(s, h, err);
     if (h->role == HANDOVER_DESTINATION && err)
         handover_push(s, h, HANDOVER_FX_UNPREPARE);
     handover_push(s, h, HANDOVER_FX_FORGET);
@@ -321,20 +327,16 @@ static void persisted(struct handovers *s, vi_time now, struct handover *h, int 
     if (h->wait != WAIT_PERSIST)
         return;
     h->wait = WAIT_NONE;
-    if (err) { /* nothing was promised, and the tick writes again */
-        snprintf(h->why, sizeof h->why, "%s", why ? why : "the journal can't be written");
-        h->persist_failed = true;
+    if (err) { /* nothing was promised */
+        why = why ? why : "the journal can't be written";
         h->next = now + RETRY;
+        if (h->role == HANDOVER_SOURCE && source_not_persisted(s, now, h, why))
+            return;
+
+        snprintf(h->why, sizeof h->why, "%s", why);
+        h->persist_failed = true;
         if (h->role == HANDOVER_DESTINATION)
             handover_send(s, h, MSG_UNABLE);
-        if (h->role == HANDOVER_SOURCE && h->recorded == h->state &&
-            (h->state == HANDOVER_SOURCE_MIRRORING ||
-             (h->state == HANDOVER_SOURCE_STREAMING && !h->guest.n_disks))) {
-            /* This side has nothing on disk, and nobody has touched the guest. */
-            handover_send(s, h, MSG_ABORT);
-            handover_enter(s, now, h, HANDOVER_SOURCE_ABORTED, NULL);
-            handover_over(s, now, h, VI_EIO);
-        }
         return;
     }
     h->persist_failed = false;
@@ -378,6 +380,8 @@ static void tick(struct handovers *s, vi_time now)
         if (h->state == HANDOVER_SOURCE_STREAMING || h->state == HANDOVER_SOURCE_SUSPENDED ||
             h->state == HANDOVER_SOURCE_MIRRORING)
             h->retry = LEASE_RENEW;
+        if (h->state == HANDOVER_SOURCE_SYNCED && h->retry > LEASE_RENEW)
+            h->retry = LEASE_RENEW; /* the guest stands still */
         if (h->next <= now)
             h->next = now + h->retry;
         if (h->until > now && h->next > h->until)
@@ -455,7 +459,7 @@ static bool awaits_word(const struct handover *h)
 
 static void end_unconfirmed(struct handovers *s, vi_time now, struct handover *h)
 {
-    if (h->over || h->wait != WAIT_NONE)
+    if (h->over || h->wait != WAIT_NONE || h->unwritten)
         return;
 
     if (h->state == HANDOVER_SOURCE_ABORTED || h->state == HANDOVER_DEST_ABORTED) {
@@ -474,6 +478,8 @@ static void end_unconfirmed(struct handovers *s, vi_time now, struct handover *h
 /* keep-here: this host's copy is the true one. give-up: the other host's is. */
 static int resolve(struct handovers *s, vi_time now, struct handover *h, bool keep, bool absent)
 {
+    if (h->unwritten)
+        return VI_ESTATE;
     if (!h->over && (h->state == HANDOVER_SOURCE_ABORTED || h->state == HANDOVER_DEST_ABORTED)) {
         /* This side has given up. The other one hasn't confirmed it, and may never come back. */
         handover_over(s, now, h, h->err ? h->err : VI_ECANCELED);
@@ -552,6 +558,8 @@ static int on_handover(struct handovers *s, vi_time now, struct handover *h,
             dest_overrule(s, now, h, ev->keep, ev->why);
         break;
     case HANDOVER_EV_CANCEL:
+        if (ev->absent && h->restarted)
+            break; /* the absent host may have the only copy of its memory */
         if (h->role == HANDOVER_SOURCE && ev->err)
             source_cut(s, now, h, ev->why);
         else if (h->role == HANDOVER_SOURCE)

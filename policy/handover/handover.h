@@ -270,8 +270,8 @@ enum handover_effect_kind {
     /* Close its stream and those of its disks, whatever they are doing. MIRROR then ends. */
     HANDOVER_FX_END_STREAM,
     HANDOVER_FX_STATE, /* for display: id has gone from state `was` to `state`, because of `why` */
-    /* id has ended: the guest has migrated (err 0) or not (err). The source's caller waits for
-     * this */
+    /* The guest has migrated (err 0) or not (err). The source's caller waits for this. If the guest
+     * stays, the handover and its record may last until a silent destination has heard that. */
     HANDOVER_FX_OVER,
     HANDOVER_FX_FORGET /* the records of id may be removed */
 };

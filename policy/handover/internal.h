@@ -21,8 +21,10 @@
 /* The source waits this long between ACCEPT and READY, while the destination makes room for the
  * disks. It also gives a mirror up after this time without progress. */
 #define DISKS_FOR (60 * VI_SEC)
-#define UNPAUSES  5             /* after so many failures to unpause a guest, somebody may decide */
-#define SHOWN_FOR (60 * VI_SEC) /* how long an ended handover can still be looked at */
+/* A source whose guest runs again waits this long for the destination's reason. */
+#define REASON_FOR (2 * VI_SEC)
+#define UNPAUSES   5 /* after so many failures to unpause a guest, somebody may decide */
+#define SHOWN_FOR  (60 * VI_SEC) /* how long an ended handover can still be looked at */
 
 /* An offer in parts: bytes of each but the last, and of all. */
 #define OFFER_PART      1100
@@ -96,6 +98,12 @@ struct handover {
     bool stored;    /* HANDOVER_OP_KEEP has succeeded */
     bool held;      /* it waits at a gate: see handover_config.allows */
     bool overruled; /* source: the guest's witnesses have given it to another host */
+    bool reported;  /* HANDOVER_FX_OVER was given */
+    /* Source, while its journal can't be written: see may_resume_unwritten(). */
+    bool given;     /* GO may be on the disk */
+    bool may_leave; /* after a reboot of this host, the journal may lead to GO */
+    bool released;  /* the destination will never take the guest */
+    bool unwritten; /* the guest goes on here, and ABORTED isn't on the disk yet */
     bool too_early; /* destination: as in its view */
     /* Source: sectors in sync now, the most so far, and those compared with old copies. */
     uint64_t done, most, compared;
@@ -132,6 +140,8 @@ bool handover_passes(struct handovers *s, struct handover *h, enum handover_gate
 /* The only function that changes a handover's state. If `why` is NULL, the old text stays. */
 void handover_enter(struct handovers *s, vi_time now, struct handover *h, enum handover_state st,
                     const char *why);
+/* Gives the outcome to whoever waits for it, but only once. */
+void handover_report(struct handovers *s, struct handover *h, int err);
 void handover_over(struct handovers *s, vi_time now, struct handover *h, int err);
 /* Writes the record of this state. h->wait is WAIT_PERSIST until it is on the disk. */
 void handover_persist(struct handovers *s, struct handover *h, enum handover_state record);
@@ -175,6 +185,10 @@ bool handover_disks_ok(const struct handover_guest *g);
 void source_start(struct handovers *s, vi_time now, struct handover *h);
 void source_message(struct handovers *s, vi_time now, struct handover *h, const struct message *m);
 void source_persisted(struct handovers *s, vi_time now, struct handover *h);
+bool source_gives_up(const struct handover *h);
+void source_resume(struct handovers *s, vi_time now, struct handover *h);
+/* False: the tick is to write the same record again. */
+bool source_not_persisted(struct handovers *s, vi_time now, struct handover *h, const char *why);
 void source_hv(struct handovers *s, vi_time now, struct handover *h,
                const struct handover_event *ev);
 void source_tick(struct handovers *s, vi_time now, struct handover *h);

@@ -7,7 +7,7 @@
  *   RUNNING comes → DESTROYING → DONE on disk
  *
  * Everything before GO can be given up. Then ABORTED is written to disk, the guest is resumed, and
- * the destination is told.
+ * the destination is told. Neither a full disk nor a silent destination keeps the guest waiting.
  *
  * If the guest has disks, READY leads to MIRRORING on disk, and STREAMING begins when everything is
  * in sync. After SUSPENDED, SYNCING finishes the last writes on both sides. Then SYNCED is said,
@@ -216,7 +216,7 @@ void source_let_go(struct handovers *s, vi_time now, struct handover *h, const c
     clear_away(s, h);
 }
 
-static bool gives_up(const struct handover *h)
+bool source_gives_up(const struct handover *h)
 {
     return h->state == HANDOVER_SOURCE_ABORTING || h->state == HANDOVER_SOURCE_RESUMING ||
            h->state == HANDOVER_SOURCE_ABORTED;
@@ -224,10 +224,10 @@ static bool gives_up(const struct handover *h)
 
 void source_cut(struct handovers *s, vi_time now, struct handover *h, const char *why)
 {
-    if (gives_up(h))
+    if (source_gives_up(h))
         return;
     source_abort(s, now, h, why);
-    h->cut = gives_up(h);
+    h->cut = source_gives_up(h);
 }
 
 /* A destination that fails closes its streams before it says why. */
@@ -241,11 +241,35 @@ static void add_its_reason(struct handover *h, const char *its)
     h->cut = false;
 }
 
+/* The guest runs here again. */
+static void stays(struct handovers *s, vi_time now, struct handover *h)
+{
+    h->until = now + REASON_FOR;
+    handover_enter(s, now, h, HANDOVER_SOURCE_ABORTED, NULL);
+    handover_send(s, h, MSG_ABORT);
+}
+
+/* The destination will never take the guest. */
+static void released(struct handovers *s, vi_time now, struct handover *h, const char *why)
+{
+    int err = h->err ? h->err : VI_ECANCELED;
+
+    h->released = true;
+    if (h->state == HANDOVER_SOURCE_ABORTED && h->unwritten)
+        handover_report(s, h, err);
+    else if (h->state == HANDOVER_SOURCE_ABORTED)
+        handover_over(s, now, h, err); /* both sides know it, so the records may be removed */
+    else if (h->state == HANDOVER_SOURCE_ABORTING && h->wait == WAIT_NONE)
+        handover_persist(s, h, HANDOVER_SOURCE_ABORTED);
+    else
+        source_abort(s, now, h, why);
+}
+
 /* The destination has given the handover up, so the guest stays here. */
 static void aborted_there(struct handovers *s, vi_time now, struct handover *h,
                           const struct message *m)
 {
-    if (h->cut && gives_up(h) && m->why[0])
+    if (h->cut && source_gives_up(h) && m->why[0])
         add_its_reason(h, m->why);
 
     if (h->state == HANDOVER_SOURCE_GO) {
@@ -259,11 +283,8 @@ static void aborted_there(struct handovers *s, vi_time now, struct handover *h,
         h->err = VI_EREFUSED;
         if (h->wait == WAIT_NONE)
             handover_persist(s, h, HANDOVER_SOURCE_ABORTED);
-    } else if (h->state == HANDOVER_SOURCE_ABORTED) {
-        h->recovered = true; /* both sides know it, so the records may be removed */
-        handover_over(s, now, h, h->err ? h->err : VI_ECANCELED);
     } else
-        source_abort(s, now, h, m->why[0] ? m->why : "given up by the destination");
+        released(s, now, h, m->why[0] ? m->why : "given up by the destination");
 }
 
 void source_overrule(struct handovers *s, vi_time now, struct handover *h, bool keep,
@@ -337,11 +358,8 @@ void source_message(struct handovers *s, vi_time now, struct handover *h, const 
             snprintf(h->why, sizeof h->why,
                      "the destination has lost its journal: check whether the guest runs there, "
                      "then use `violin handover resolve`");
-        } else if (h->state == HANDOVER_SOURCE_ABORTED) {
-            h->recovered = true;
-            handover_over(s, now, h, h->err ? h->err : VI_ECANCELED);
         } else
-            source_abort(s, now, h, "the destination has no record of this migration");
+            released(s, now, h, "the destination has no record of this migration");
         break;
     case MSG_LOST:
         /* The guest may have run there for a while. Only a person can say which copy is the true
@@ -360,6 +378,8 @@ void source_message(struct handovers *s, vi_time now, struct handover *h, const 
 static void given(struct handovers *s, struct handover *h)
 {
     struct handover_effect *fx = handover_push(s, h, HANDOVER_FX_GIVEN);
+
+    h->given = true;
     if (fx) {
         fx->len = h->transfer_len;
         memcpy(fx->data, h->transfer, h->transfer_len);
@@ -389,6 +409,7 @@ static bool moves_otherwise(const struct handovers *s, const struct handover *h)
 /* SUSPENDED is on the disk. */
 static void suspended_here(struct handovers *s, vi_time now, struct handover *h)
 {
+    h->may_leave = true;
     h->until = now + 2 * SILENT_FOR;
     handover_enter(s, now, h, HANDOVER_SOURCE_SUSPENDED, NULL);
     if (h->guest.n_disks) {
@@ -400,8 +421,7 @@ static void suspended_here(struct handovers *s, vi_time now, struct handover *h)
         handover_send(s, h, MSG_SYNCED);
 }
 
-/* ABORTED is on the disk. The mirror ends, and then the guest is resumed, unless another handover
- * has taken over its copy. */
+/* The mirror ends, and then the guest is resumed, unless another handover has its copy by now. */
 static void resuming(struct handovers *s, struct handover *h)
 {
     if (!handover_passes(s, h, HANDOVER_GATE_RESUME))
@@ -410,6 +430,12 @@ static void resuming(struct handovers *s, struct handover *h)
         handover_hv(s, h, HANDOVER_OP_UNMIRROR);
     else
         handover_hv(s, h, HANDOVER_OP_QUERY);
+}
+
+void source_resume(struct handovers *s, vi_time now, struct handover *h)
+{
+    handover_enter(s, now, h, HANDOVER_SOURCE_RESUMING, NULL);
+    resuming(s, h);
 }
 
 void source_persisted(struct handovers *s, vi_time now, struct handover *h)
@@ -456,8 +482,10 @@ void source_persisted(struct handovers *s, vi_time now, struct handover *h)
         break;
     case HANDOVER_SOURCE_ABORTED:
         handover_fault(s, "handover.aborted.journalled");
-        handover_enter(s, now, h, HANDOVER_SOURCE_RESUMING, NULL);
-        resuming(s, h);
+        h->unwritten = false;
+        if (h->state == HANDOVER_SOURCE_ABORTED)
+            break; /* it was resumed without this record */
+        source_resume(s, now, h);
         break;
     case HANDOVER_SOURCE_DONE:
         handover_fault(s, "handover.done.journalled");
@@ -488,6 +516,7 @@ static void write_go(struct handovers *s, vi_time now, struct handover *h)
         return;
     }
     h->transfer_len = (size_t)n;
+    h->given = true;
     handover_persist(s, h, HANDOVER_SOURCE_GO);
 }
 
@@ -548,10 +577,8 @@ static void looked(struct handovers *s, vi_time now, struct handover *h,
             handover_hv(s, h,
                         h->guest.n_disks && !h->disks_done ? HANDOVER_OP_UNMIRROR
                                                            : HANDOVER_OP_RESUME);
-        else { /* it still runs, or somebody ended it: there is nothing to resume */
-            handover_enter(s, now, h, HANDOVER_SOURCE_ABORTED, NULL);
-            handover_send(s, h, MSG_ABORT);
-        }
+        else /* it still runs, or somebody ended it: there is nothing to resume */
+            stays(s, now, h);
     }
 }
 
@@ -571,6 +598,7 @@ static void suspended(struct handovers *s, vi_time now, struct handover *h,
         return;
     }
     h->suspend_done = true;
+    h->may_leave = !h->guest.n_disks; /* disks are complete there only after SYNCED */
     handover_persist(s, h, HANDOVER_SOURCE_SUSPENDED);
 }
 
@@ -649,8 +677,7 @@ void source_hv(struct handovers *s, vi_time now, struct handover *h,
             }
             break;
         }
-        handover_enter(s, now, h, HANDOVER_SOURCE_ABORTED, NULL);
-        handover_send(s, h, MSG_ABORT);
+        stays(s, now, h);
         break;
     case HANDOVER_OP_DESTROY:
         if (ev->err && ev->err != VI_ENOTFOUND) {
@@ -709,7 +736,13 @@ void source_tick(struct handovers *s, vi_time now, struct handover *h)
     case HANDOVER_SOURCE_ABORTING: handover_persist(s, h, HANDOVER_SOURCE_ABORTED); break;
     case HANDOVER_SOURCE_GO: handover_send(s, h, MSG_GO); break;
     case HANDOVER_SOURCE_DESTROYING: clear_away(s, h); break;
-    case HANDOVER_SOURCE_ABORTED: handover_send(s, h, MSG_ABORT); break;
+    case HANDOVER_SOURCE_ABORTED:
+        handover_send(s, h, MSG_ABORT);
+        if (now >= h->until)
+            handover_report(s, h, h->err ? h->err : VI_ECANCELED);
+        if (h->unwritten)
+            handover_persist(s, h, HANDOVER_SOURCE_ABORTED);
+        break;
     default: break;
     }
 }
@@ -723,6 +756,7 @@ void source_recover(struct handovers *s, vi_time now, struct handover *h)
     case HANDOVER_SOURCE_STREAMING:
     case HANDOVER_SOURCE_SUSPENDED:
         h->state = h->recorded;
+        h->may_leave = h->recorded == HANDOVER_SOURCE_SUSPENDED;
         h->err = VI_ECANCELED;
         /* Our copy was lost with the host. If the destination has a complete one, only that can
          * continue. */
@@ -745,8 +779,7 @@ void source_recover(struct handovers *s, vi_time now, struct handover *h)
     case HANDOVER_SOURCE_ABORTED:
         /* The previous process may have known this, but had no time to wait. */
         h->suspending = true;
-        handover_enter(s, now, h, HANDOVER_SOURCE_RESUMING, NULL);
-        resuming(s, h);
+        source_resume(s, now, h);
         break;
     default: handover_over(s, now, h, 0); break;
     }

@@ -60,10 +60,17 @@ RUNS = [
     ("takeover", "the hosts swap", "-DHOSTS=2 -DCOPIES=2 -DFAULTS=2 -DSWAPS=1", False),
     ("takeover", "a successor, and the swap", "-DHOSTS=3 -DCOPIES=2 -DFAULTS=1 -DSWAPS=1 -DSUCCEEDS=1", False),
 ]
+# These are left out with the variants.
+LONG_RUNS = [
+    ("handover", "a full disk", "-DFULL=1 -DCRASHES=1 -DREBOOTS=1", False),
+    ("handover", "a full disk, and a guest with one", "-DFULL=1 -DDISKS=1 -DCRASHES=1 -DREBOOTS=1", False),
+]
 # A variant: model, macro, the bounds it is looked at with, kind, what must be seen.
 VARIANTS = [
     ("handover", "BREAK_GO_UNWRITTEN", "", False, "goes on where the other ran"),
     ("handover", "BREAK_ABORT_AFTER_GO", "", False, "goes on where the other ran"),
+    ("handover", "BREAK_RESUME_UNWRITTEN", "-DFULL=1 -DCRASHES=1 -DREBOOTS=1", False,
+     "goes on where the other ran"),
     ("handover", "BREAK_SECOND_RESTART", "-DREBOOTS=0 -DWRITES=0", False, "not well over"),
     ("handover", "BREAK_UNFINISHED_STAYS", "-DCRASHES=1 -DREBOOTS=0 -DWRITES=0", False, "a device is left"),
     ("handover", "BREAK_UNPAUSE_WITHOUT_GO", "", False, "goes on where the other ran"),
@@ -203,7 +210,7 @@ def main():
     ap.add_argument("--no-variants", action="store_true")
     ap.add_argument("names", nargs="*", help="only these models or variants")
     a = ap.parse_args()
-    todo = [(m, n, d, live, None) for m, n, d, live in RUNS] + \
+    todo = [(m, n, d, live, None) for m, n, d, live in RUNS + LONG_RUNS * (not a.no_variants)] + \
            [(m, n, f"-D{n} {d}", live, must) for m, n, d, live, must in VARIANTS if not a.no_variants]
     todo = [t for t in todo if not a.names or t[0] in a.names or t[1] in a.names]
     for model in {t[0] for t in todo}:

@@ -61,6 +61,9 @@
 #ifndef REBOOTS
 #define REBOOTS 1
 #endif
+#ifndef FULL
+#define FULL 0 /* 1: once a write has failed, the source may be unable to write ABORTED for ever */
+#endif
 #ifndef WRITES
 #define WRITES 1
 #endif
@@ -143,6 +146,7 @@ bool s_up = true, d_up = true;
 /* the cores */
 byte s_st = HANDOVER_SOURCE_OFFERED, s_wait, s_new, s_op;
 bool s_over, s_undecided, s_seen, s_failed, s_restarted, s_suspending, s_late;
+bool s_given, s_may_leave, s_unwritten; /* s_may_leave: and it isn't `released` */
 byte d_st, d_wait, d_new, d_op;
 bool d_over, d_undecided, d_failed, d_told, d_recovered, d_domid, d_late;
 /* the disks: the last record; d_id: whether it has the copy's domain id */
@@ -209,13 +213,14 @@ inline s_check() { S_TO(HANDOVER_SOURCE_CHECKING); S_HV(QUERY) }
 
 inline s_resuming()
 {
+	s_given = 0; s_may_leave = 0; /* they no longer count, and would only add states */
 	S_TO(HANDOVER_SOURCE_RESUMING);
 	if :: DISKS -> S_HV(UNMIRROR) :: else -> S_HV(QUERY) fi
 }
 
 inline s_write_go()
 {
-	S_WRITE(HANDOVER_SOURCE_GO);
+	s_given = 1; s_may_leave = 0; S_WRITE(HANDOVER_SOURCE_GO);
 #ifdef BREAK_GO_UNWRITTEN
 	TO_D(GO);
 #endif
@@ -231,7 +236,7 @@ inline s_persisted()
 	:: s_new == HANDOVER_SOURCE_STREAMING && s_st == HANDOVER_SOURCE_ABORTING -> S_WRITE(HANDOVER_SOURCE_ABORTED)
 	:: s_new == HANDOVER_SOURCE_STREAMING && s_st != HANDOVER_SOURCE_ABORTING -> S_HV(SUSPEND); stream = BEGUN
 	:: s_new == HANDOVER_SOURCE_SUSPENDED && s_st == HANDOVER_SOURCE_ABORTING -> S_WRITE(HANDOVER_SOURCE_ABORTED)
-	:: s_new == HANDOVER_SOURCE_SUSPENDED && s_st != HANDOVER_SOURCE_ABORTING -> S_TO(HANDOVER_SOURCE_SUSPENDED);
+	:: s_new == HANDOVER_SOURCE_SUSPENDED && s_st != HANDOVER_SOURCE_ABORTING -> s_may_leave = 1; S_TO(HANDOVER_SOURCE_SUSPENDED);
 		if
 		:: DISKS -> S_TO(HANDOVER_SOURCE_SYNCING); S_HV(FINISH)
 		:: !DISKS && s_seen -> s_check()
@@ -239,8 +244,40 @@ inline s_persisted()
 		fi
 	:: s_new == HANDOVER_SOURCE_GO && s_st == HANDOVER_SOURCE_ABORTING -> S_WRITE(HANDOVER_SOURCE_ABORTED)
 	:: s_new == HANDOVER_SOURCE_GO && s_st != HANDOVER_SOURCE_ABORTING -> S_TO(HANDOVER_SOURCE_GO); TO_D(GO)
-	:: s_new == HANDOVER_SOURCE_ABORTED -> s_resuming()
+	:: s_new == HANDOVER_SOURCE_ABORTED && s_st == HANDOVER_SOURCE_ABORTED -> s_unwritten = 0
+	:: s_new == HANDOVER_SOURCE_ABORTED && s_st != HANDOVER_SOURCE_ABORTED -> s_resuming()
 	:: s_new == HANDOVER_SOURCE_DONE -> S_TO(HANDOVER_SOURCE_DONE); TO_D(DONE); s_over = 1
+	fi
+}
+
+#ifdef BREAK_RESUME_UNWRITTEN
+#define MAY_RESUME_UNWRITTEN true
+#else
+#define MAY_RESUME_UNWRITTEN (!s_may_leave)
+#endif
+
+inline s_not_persisted()
+{
+	if
+	:: s_given || s_restarted -> s_failed = 1
+	:: else ->
+		if
+		:: s_st == s_new && s_new == (DISKS -> HANDOVER_SOURCE_MIRRORING : HANDOVER_SOURCE_STREAMING) -> TO_D(ABORT); S_TO(HANDOVER_SOURCE_ABORTED); s_over = 1
+		:: s_st == HANDOVER_SOURCE_ABORTING && s_new != HANDOVER_SOURCE_ABORTED -> S_WRITE(HANDOVER_SOURCE_ABORTED)
+		:: s_st == HANDOVER_SOURCE_ABORTING && s_new == HANDOVER_SOURCE_ABORTED ->
+			if :: MAY_RESUME_UNWRITTEN -> s_unwritten = 1; s_resuming() :: else -> TO_D(ABORT) fi
+		:: else -> s_abort()
+		fi
+	fi
+}
+
+inline s_is_released()
+{
+	s_may_leave = 0;
+	if
+	:: s_st == HANDOVER_SOURCE_ABORTED -> s_over = !s_unwritten
+	:: s_st == HANDOVER_SOURCE_ABORTING && s_wait == NOTHING -> S_WRITE(HANDOVER_SOURCE_ABORTED)
+	:: else -> s_abort()
 	fi
 }
 
@@ -281,7 +318,7 @@ inline s_suspended(ok)
 	if
 	:: s_st == HANDOVER_SOURCE_ABORTING -> S_WRITE(HANDOVER_SOURCE_ABORTED)
 	:: s_st != HANDOVER_SOURCE_ABORTING && !ok -> S_TO(HANDOVER_SOURCE_ABORTING); S_WRITE(HANDOVER_SOURCE_ABORTED)
-	:: s_st != HANDOVER_SOURCE_ABORTING && ok -> S_WRITE(HANDOVER_SOURCE_SUSPENDED)
+	:: s_st != HANDOVER_SOURCE_ABORTING && ok -> s_may_leave = !DISKS; S_WRITE(HANDOVER_SOURCE_SUSPENDED)
 	fi
 }
 
@@ -325,7 +362,7 @@ inline s_tick()
 		:: s_st == HANDOVER_SOURCE_GO -> TO_D(GO)
 #endif
 		:: s_st == HANDOVER_SOURCE_DESTROYING -> S_HV(DESTROY)
-		:: s_st == HANDOVER_SOURCE_ABORTED -> TO_D(ABORT)
+		:: s_st == HANDOVER_SOURCE_ABORTED -> TO_D(ABORT); if :: s_unwritten -> S_WRITE(HANDOVER_SOURCE_ABORTED) :: else fi
 		:: else
 		fi
 	fi;
@@ -338,6 +375,7 @@ inline s_tick()
 inline s_recover()
 {
 	s_up = 1; s_st = s_disk; s_new = s_disk;
+	s_may_leave = (s_disk == HANDOVER_SOURCE_SUSPENDED); s_given = (s_disk == HANDOVER_SOURCE_GO);
 	if
 	:: s_disk == HANDOVER_SOURCE_SUSPENDED && s_booted -> s_restarted = 1; TO_D(ASK)
 	:: s_disk == HANDOVER_SOURCE_MIRRORING || s_disk == HANDOVER_SOURCE_STREAMING || (s_disk == HANDOVER_SOURCE_SUSPENDED && !s_booted) ->
@@ -357,7 +395,7 @@ inline s_recover()
 inline s_forgets()
 {
 	s_wait = NOTHING; s_new = 0; s_op = 0; s_st = 0; s_over = 0; s_undecided = 0; s_seen = 0; s_failed = 0;
-	s_restarted = 0; s_suspending = 0; s_late = 0
+	s_restarted = 0; s_suspending = 0; s_late = 0; s_given = 0; s_may_leave = 0; s_unwritten = 0
 }
 
 inline s_message(m)
@@ -416,14 +454,12 @@ inline s_message(m)
 	:: s_st != 0 && m == ABORTED ->
 		if
 		:: s_st == HANDOVER_SOURCE_GO -> s_undecided = 0; S_TO(HANDOVER_SOURCE_ABORTING); S_WRITE(HANDOVER_SOURCE_ABORTED)
-		:: s_st == HANDOVER_SOURCE_ABORTED -> s_over = 1
-		:: else -> s_abort()
+		:: else -> s_is_released()
 		fi
 	:: s_st != 0 && m == UNKNOWN ->
 		if
 		:: s_st == HANDOVER_SOURCE_GO -> s_undecided = 1
-		:: s_st == HANDOVER_SOURCE_ABORTED -> s_over = 1
-		:: else -> s_abort()
+		:: else -> s_is_released()
 		fi
 	:: s_st != 0 && m == LOST ->
 		if :: s_st == HANDOVER_SOURCE_GO -> s_undecided = 1 :: else fi
@@ -841,11 +877,8 @@ inline d_reboot()
 
 #define FAILS(s_there, d_there) \
 	:: d_step { s_up && s_wait == WRITING && writes < WRITES -> \
-		writes++; s_wait = NOTHING; s_failed = 1; s_there; \
-		if \
-		:: s_st == s_new && s_new == (DISKS -> HANDOVER_SOURCE_MIRRORING : HANDOVER_SOURCE_STREAMING) -> TO_D(ABORT); S_TO(HANDOVER_SOURCE_ABORTED); s_over = 1 \
-		:: else \
-		fi } \
+		writes++; s_wait = NOTHING; s_there; s_not_persisted() } \
+	:: d_step { s_up && s_wait == WRITING && writes > 0 && s_new == HANDOVER_SOURCE_ABORTED && FULL -> s_wait = NOTHING; s_there; s_not_persisted() } \
 	:: d_step { d_up && d_wait == WRITING && writes < WRITES -> writes++; d_wait = NOTHING; d_failed = 1; d_there }
 
 #ifdef BREAK_ABORT_AFTER_GO

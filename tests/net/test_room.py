@@ -66,6 +66,8 @@ def the_destination_cannot_write():
     with open(said := os.path.join(lab.dir, "said"), "w") as out:
         client = lab.spawn(h1.ns, h1.program, "-c", h1.conf, "migrate", "shop-1", h2.name, stdout=out, stderr=out)
     wait_for("it has accepted the guest", lambda: os.path.exists(done), 60)
+    log = f"{h2.dir}/state/violin.db-wal"
+    os.truncate(log, os.path.getsize(log))  # frees the room that is kept for the journal
     fill(f"{h2.dir}/state")
     run("kill", "-CONT", str(h2.pid_of("peer-child")))
     assert client.wait(180) == 1

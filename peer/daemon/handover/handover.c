@@ -569,6 +569,11 @@ static void end_with_unreachable_hosts(struct daemon *d)
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
         if (!v.over && (net_is_revoked(d, &v.peer) || has_outlived_environment(d, &v)))
             step(d, &(struct handover_event){.kind = HANDOVER_EV_REVOKED, .id = v.id});
+        else if (handover_is_suspended_in_vain(d, &v))
+            step(d, &(struct handover_event){.kind = HANDOVER_EV_CANCEL,
+                                             .id = v.id,
+                                             .absent = true,
+                                             .why = "the destination is absent"});
 }
 
 void handover_turn(struct daemon *d, vi_time now)

@@ -7,7 +7,7 @@
 
 /* Of another domain's host, gossip knows nothing. But a peer that runs answers what a handover
  * repeats, and the probes of its path. */
-bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v)
+static bool is_absent(const struct daemon *d, const struct handover_view *v, vi_time foreign_silent)
 {
     struct mesh_peer_info p;
     struct gossip_member m;
@@ -17,7 +17,19 @@ bool handover_peer_is_absent(const struct daemon *d, const struct handover_view 
         return m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT;
 
     return !mesh_peer_find(mesh_io_core(d->mesh), &v->peer, &p) || !p.last_rx ||
-           daemon_now() - p.last_rx > FOREIGN_SILENT;
+           daemon_now() - p.last_rx > foreign_silent;
+}
+
+bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v)
+{
+    return is_absent(d, v, FOREIGN_SILENT);
+}
+
+/* Giving up is safe before GO, so it needn't be as sure as a person's decision. */
+bool handover_is_suspended_in_vain(const struct daemon *d, const struct handover_view *v)
+{
+    return (v->state == HANDOVER_SOURCE_SUSPENDED || v->state == HANDOVER_SOURCE_SYNCED) &&
+           is_absent(d, v, WAIT_WORTH_SAYING);
 }
 
 /* Has all of the guest arrived, but not the word that it may run? */

@@ -580,6 +580,76 @@ static void a_destination_with_a_full_disk_has_no_domain(void **state)
     assert_false(handover_has_domain(core[1], &guest.uuid));
 }
 
+static void resume_suspended_copy(void)
+{
+    assert_int_equal(state_of(0, 1), HANDOVER_SOURCE_RESUMING);
+    domain(0, guest.domid, false, false, true);
+    assert_int_equal(last[HANDOVER_FX_HV].op, HANDOVER_OP_RESUME);
+    tell(0, HANDOVER_EV_HV, 0);
+    assert_int_equal(state_of(0, 1), HANDOVER_SOURCE_ABORTED);
+}
+
+static void only_the_record_waits_for_a_silent_destination(void **state)
+{
+    (void)state;
+    to_the_stream();
+    tell(0, HANDOVER_EV_HV, VI_EIO);
+    tell(0, HANDOVER_EV_PERSISTED, 0);
+    resume_suspended_copy();
+
+    wait_for(0, REASON_FOR);
+    assert_int_equal(taken[HANDOVER_FX_OVER], 1);
+    assert_int_equal(last[HANDOVER_FX_OVER].err, VI_EIO);
+    assert_int_equal(taken[HANDOVER_FX_FORGET], 0);
+
+    wait_for(0, VI_HOUR);
+    assert_int_equal(taken[HANDOVER_FX_SEND], 1);
+    tell(0, HANDOVER_EV_REVOKED, 0);
+    assert_int_equal(taken[HANDOVER_FX_OVER], 0);
+    assert_int_equal(taken[HANDOVER_FX_FORGET], 1);
+}
+
+/* SUSPENDED may be on the disk, and the destination may have all of the guest. */
+static void a_source_with_a_full_disk_resumes_on_the_destinations_word(void **state)
+{
+    (void)state;
+    to_the_stream();
+    tell(0, HANDOVER_EV_HV, 0);
+    tell(0, HANDOVER_EV_PERSISTED, VI_EIO); /* SUSPENDED */
+    tell(0, HANDOVER_EV_PERSISTED, VI_EIO); /* ABORTED */
+    assert_int_equal(state_of(0, 1), HANDOVER_SOURCE_ABORTING);
+
+    pass(0, 1); /* ABORT */
+    tell(1, HANDOVER_EV_HV, VI_EIO);
+    tell(1, HANDOVER_EV_PERSISTED, 0);
+    pass(1, 0); /* ABORTED */
+    tell(0, HANDOVER_EV_PERSISTED, VI_EIO);
+    resume_suspended_copy();
+
+    pass(0, 1); /* ABORT */
+    pass(1, 0); /* ABORTED */
+    assert_int_equal(taken[HANDOVER_FX_OVER], 1);
+    assert_int_equal(taken[HANDOVER_FX_FORGET], 0);
+
+    wait_for(0, RETRY);
+    assert_int_equal(taken[HANDOVER_FX_PERSIST], 1);
+    tell(0, HANDOVER_EV_PERSISTED, 0);
+    wait_for(0, RETRY_MOST);
+    pass(0, 1);
+    pass(1, 0);
+    assert_int_equal(taken[HANDOVER_FX_FORGET], 1);
+    assert_null(handovers_broken(core[0]));
+}
+
+static void a_full_disk_needs_nobodys_word_before_the_suspend(void **state)
+{
+    (void)state;
+    to_the_stream();
+    tell(0, HANDOVER_EV_HV, VI_EIO);
+    tell(0, HANDOVER_EV_PERSISTED, VI_EIO);
+    resume_suspended_copy();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -587,6 +657,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_disk_goes_with_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_mirror_without_progress, set_up, tear_down),
         cmocka_unit_test_setup_teardown(disks_are_bounded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_the_record_waits_for_a_silent_destination, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_source_with_a_full_disk_resumes_on_the_destinations_word,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_full_disk_needs_nobodys_word_before_the_suspend, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(without_disks, set_up, tear_down),
         cmocka_unit_test_setup_teardown(refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nobody_answers, set_up, tear_down),
