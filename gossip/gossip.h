@@ -353,6 +353,10 @@ struct gossip_record {
 bool gossip_record_next(const struct gossip *g, size_t *pos, struct gossip_record *out);
 bool gossip_record_get(const struct gossip *g, uint8_t kind, const struct vi_id *key,
                        struct gossip_record *out);
+/* Forgets a record here, also during gossip_record_next(). It comes back unless `accept` refuses
+ * it.
+ */
+void gossip_record_drop(struct gossip *g, uint8_t kind, const struct vi_id *key);
 
 #define GOSSIP_COUNTERS(X)                                                                         \
     X(tx)                                                                                          \
@@ -365,8 +369,9 @@ bool gossip_record_get(const struct gossip *g, uint8_t kind, const struct vi_id 
     X(rx_unknown)                                                                                  \
     X(rx_forged)                                                                                   \
     X(rx_stale)                                                                                    \
-    X(probes) X(probes_failed) X(indirect) X(relays) X(relays_full) X(suspected) X(refuted)        \
-        X(died) X(self_accused) X(aside) X(guard_lag) X(guard_silence) X(syncs) X(syncs_different) \
+    X(probes)                                                                                      \
+    X(probes_failed) X(indirect) X(relays) X(relays_full) X(suspected) X(refuted) X(died)          \
+        X(self_accused) X(aside) X(guard_lag) X(guard_silence) X(syncs) X(syncs_different)         \
             X(records_refused) X(records_full) X(members_full) X(seeds_full) X(sends_dropped)      \
                 X(no_memory)
 struct gossip_counters {

@@ -100,6 +100,14 @@ void gossip_store_drop_summary(struct gossip *g, const struct vi_id *id)
         drop(g, i);
 }
 
+void gossip_record_drop(struct gossip *g, uint8_t kind, const struct vi_id *key)
+{
+    uint32_t i = kind ? gossip_store_find(g, kind, key) : GOSSIP_NONE;
+
+    if (i != GOSSIP_NONE)
+        drop(g, i);
+}
+
 void gossip_extras_declare(struct gossip *g, uint8_t kind)
 {
     g->store.extra_kind = kind;

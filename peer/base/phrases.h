@@ -16,6 +16,7 @@
 #define PHRASE_ONLY_WAY_TO_LAN  "a LAN that guests on other hosts reach only through this one"
 #define PHRASE_GUESTS_ENDED     "its guests have ended meanwhile"
 #define PHRASE_CANCELLED        "an operator has cancelled it"
+#define PHRASE_MIGRATION_HANGS  "its migration waits for the other host or for you"
 #define PHRASE_SUGGESTED        "would do: "
 
 #endif

@@ -7,7 +7,7 @@
 #include "policy/envmove/envmove.h"
 #include "policy/host/job/served.h"
 
-#define ENVS       64 /* of a domain; further ones aren't considered */
+#define ENVS       POLICY_ENVS /* a domain has no more */
 #define LEAST_LIFE VI_MIN
 #define MOST_LIFE  VI_HOUR
 /* An environment stays that would end less than this part of one host's lack of CPU. */

@@ -126,6 +126,8 @@ struct envmove_hooks {
      * known. */
     bool (*representative)(void *arg, const struct vi_id *domain, struct vi_id *peer);
     bool (*env)(void *arg, const struct vi_id *env, struct envmove_env *out);
+    /* Why no further environment of that domain gets known here, or NULL. May be NULL. */
+    const char *(*shuts_out)(void *arg, const struct vi_id *domain);
     /* May the environment be in that other domain? NULL: in any. */
     bool (*allows)(void *arg, const struct vi_id *env, const struct vi_id *domain);
     /* Lists living hosts of our domain, this one included. With `env`: those that have guests of

@@ -130,6 +130,8 @@ static void finish(struct envmoves *s, vi_time now, struct envmove_lead *l)
                  l->plan.n - moved, l->plan.n);
     if (moved < l->plan.n && !l->lost_host) /* their leases would count against the next attempt */
         envmove_lead_free_room(s, now, l);
+    else if (moved == l->plan.n)
+        envmove_lead_end_room(s, now, l);
     envmove_lead_over(s, now, l, is_whole && !l->incomplete ? LEAD_MOVED : LEAD_SPLIT);
     if (is_whole && l->more)
         follow(s, now, l);

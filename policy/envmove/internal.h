@@ -513,6 +513,8 @@ void envmove_taking_over_tick(struct envmoves *s, vi_time now, struct envmove_le
 void envmove_lead_give_back(struct envmoves *s, vi_time now, struct envmove_lead *l,
                             const char *why);
 void envmove_lead_free_room(struct envmoves *s, vi_time now, const struct envmove_lead *l);
+/* All guests have come, so their room mustn't count as a move that is under way. */
+void envmove_lead_end_room(struct envmoves *s, vi_time now, const struct envmove_lead *l);
 void envmove_lead_ask(struct envmoves *s, vi_time now, struct envmove_lead *l);
 struct envmove_lead_host *envmove_lead_host(struct envmove_lead *l, const struct vi_id *id);
 void envmove_lead_hosts(struct envmove_lead *l);

@@ -154,13 +154,23 @@ static void say_all(struct envmoves *s, vi_time now, struct envmove_lead *l, enu
 /* ---- giving back ---- */
 
 /* If this message is lost, the leases end with their terms. */
-void envmove_lead_free_room(struct envmoves *s, vi_time now, const struct envmove_lead *l)
+static void send_back(struct envmoves *s, vi_time now, const struct envmove_lead *l, unsigned come)
 {
-    struct envmove_msg back = {.kind = ENVMOVE_MSG_BACK, .move = l->id};
+    struct envmove_msg back = {.kind = ENVMOVE_MSG_BACK, .move = l->id, .n = come};
     struct vi_id rep;
 
     if (s->cfg.hooks.representative(s->cfg.hooks.arg, &l->plan.domain, &rep))
         envmove_send(s, now, &rep, &back);
+}
+
+void envmove_lead_free_room(struct envmoves *s, vi_time now, const struct envmove_lead *l)
+{
+    send_back(s, now, l, 0);
+}
+
+void envmove_lead_end_room(struct envmoves *s, vi_time now, const struct envmove_lead *l)
+{
+    send_back(s, now, l, l->plan.n);
 }
 
 static void give_back(struct envmoves *s, vi_time now, struct envmove_lead *l,

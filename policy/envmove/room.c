@@ -485,6 +485,16 @@ static void lease_answered(struct envmoves *s, vi_time now, struct envmove_room 
 
 /* ---- asked ---- */
 
+static const char *why_unknown(struct envmoves *s, const struct vi_id *domain)
+{
+    const struct envmove_hooks *h = &s->cfg.hooks;
+    const char *limit = h->shuts_out ? h->shuts_out(h->arg, domain) : NULL;
+
+    if (limit)
+        return limit;
+    return "the environment " PHRASE_ENV_UNKNOWN ", or may not be there; try again in a moment";
+}
+
 static const char *unfit(struct envmoves *s, const struct envmove_msg *m,
                          const struct vi_id *domain, struct envmove_env *env)
 {
@@ -495,7 +505,7 @@ static const char *unfit(struct envmoves *s, const struct envmove_msg *m,
     if (of_domain >= ENVMOVE_ROOMS_EACH)
         return "another environment of your domain is moving here already";
     if (!s->cfg.hooks.env(s->cfg.hooks.arg, &m->plan.env, env))
-        return "the environment " PHRASE_ENV_UNKNOWN ", or may not be there; try again in a moment";
+        return why_unknown(s, domain);
     if (!env->allowed)
         return "the environment may not be here";
     if (s->cfg.hooks.allows && !s->cfg.hooks.allows(s->cfg.hooks.arg, &m->plan.env, domain))
@@ -629,9 +639,13 @@ void envmove_room_message(struct envmoves *s, vi_time now, const struct vi_id *f
     }
     if (!r)
         return;
-    if (m->kind == ENVMOVE_MSG_BACK) {
-        if (s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) == ENVMOVE_FOREIGN &&
-            vi_id_equal(&domain, &r->domain) && r->phase != ROOM_REFUSED) {
+    if (m->kind == ENVMOVE_MSG_BACK) { /* `n` guests have come, if all have */
+        bool is_its_own = s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) == ENVMOVE_FOREIGN &&
+                          vi_id_equal(&domain, &r->domain);
+
+        if (is_its_own && m->n) {
+            forget(s, r);
+        } else if (is_its_own && r->phase != ROOM_REFUSED) {
             refuse(s, now, r, "given back");
             r->is_given_back = true;
         }

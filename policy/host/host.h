@@ -17,7 +17,7 @@
 
 #define POLICY_GUESTS  1024
 #define POLICY_PEERS   1024 /* summaries that are looked at at a time */
-#define POLICY_ENVS    256  /* with guests here */
+#define POLICY_ENVS    512  /* with guests here */
 #define POLICY_RULES   2048 /* 32 for each environment; further ones are ignored */
 #define POLICY_TALKS   1024 /* pairs of guests that talk with each other */
 #define POLICY_PLACES  4096 /* guests on other hosts whose places are known */

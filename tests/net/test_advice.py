@@ -21,6 +21,7 @@ ELSEWHERE = {
     "devices": "net/test_meddling.py no warning after what it says is done",
     "drain": "net/test_drain.py no warning",
     "edit": 'net/test_edits.py not warning("without its edit"',
+    "federation": "operator/limit_cases.py the warning goes",
     "grant": "net/test_owners.py the warning ends",
     "qemu": "net/test_owners.py no QEMU of an owner",
     "guarantee": "net/test_guarantees.py the warning ends",
@@ -368,19 +369,6 @@ def an_environment_is_split():
         wait_for("it has gone", lambda: "twin" not in str(h2.json("guests")))
         a.run("violin env move ENV", ENV="pair", DOMAIN="venus")
     assert lab.where("b") == [h2]
-
-
-@test
-def too_many_environments():
-    """of another domain"""
-    names = [f"many{i}" for i in range(20)]
-    for name in names:
-        h1.violin("env", "create", name)
-        h1.violin("env", "allow", name, "venus")
-    with Advice(h2, "federation") as a:
-        a.says("removes environments")
-        for name in names:
-            h1.violin("env", "remove", name, "--yes")
 
 
 with lab:

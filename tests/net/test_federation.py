@@ -223,20 +223,18 @@ def denied_at_once():
 
 
 @test
-def too_many_environments():
-    """a domain that allows very many environments elsewhere leaves room for others' there"""
+def many_environments():
+    """a domain allows many environments elsewhere, and removes them; tests/operator/limit_cases.py plays the limit"""
     names = [f"many{i}" for i in range(20)]
     for name in names:
         earth[0].violin("env", "create", name)
         earth[0].violin("env", "allow", name, "venus")
     for h in venus:
-        wait_for(f"{h.name} knows some", lambda: len(h.json("env", "list")) == 16, 90)
-    wait_for("the representative says so", lambda: any("too many of its environments" in w for h in venus
-                                                       for w in h.status()["warnings"]), 60)
+        wait_for(f"{h.name} knows all", lambda: len(h.json("env", "list")) == 21, 90)
     venus[0].violin("env", "create", "own")
     for h in venus:
         wait_for(f"{h.name} knows own", lambda: "own" in [e["name"] for e in h.json("env", "list")], 30)
-        assert len(h.json("env", "list")) == 17
+        assert len(h.json("env", "list")) == 22
     for name in names:
         earth[0].violin("env", "remove", name, "--yes")
     venus[0].violin("env", "remove", "own", "--yes")

@@ -424,6 +424,7 @@ void envmove_settings(struct daemon *d, struct envmove_config *out)
                                      .representative = representative,
                                      .env = env,
                                      .allows = allows,
+                                     .shuts_out = federation_env_limit_met,
                                      .hosts = hosts,
                                      .load = load,
                                      .domains = domains,

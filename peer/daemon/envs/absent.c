@@ -33,7 +33,7 @@ static bool is_absent(struct daemon *d, const struct vi_id *host)
     return !net_may_live(d, host);
 }
 
-static bool has_tag(const struct env_takes_part *t, const uint8_t tag[ENV_TAG_SIZE])
+static bool has_tag(const struct env_tags *t, const uint8_t tag[ENV_TAG_SIZE])
 {
     for (unsigned i = 0; i < t->n; i++)
         if (!memcmp(t->envs[i], tag, ENV_TAG_SIZE))
@@ -41,14 +41,63 @@ static bool has_tag(const struct env_takes_part *t, const uint8_t tag[ENV_TAG_SI
     return false;
 }
 
-static void go_through(const struct search *s, const struct env_takes_part *t)
+/* ENV_LISTS: the record only goes on with another. */
+static unsigned list_of(const struct vi_id *host, const struct vi_id *key)
 {
-    const bool may_lack_tags = t->n == ENV_TAGS;
+    struct vi_id its;
+    unsigned list = 0;
+
+    for (; list < ENV_LISTS; list++) {
+        env_list_key(&its, host, list);
+        if (vi_id_equal(&its, key))
+            break;
+    }
+    return list;
+}
+
+static bool read_part(struct daemon *d, const struct vi_id *host, unsigned at,
+                      struct env_takes_part *t)
+{
+    uint8_t b[ENV_RECORD_MAX];
+    struct gossip_record r = {.bytes = b};
+    struct vi_id key;
+
+    env_list_key(&key, host, at);
+    return (gossip_record_get(d->gossip, ENV_RECORD_ALSO_TAKES_PART, &key, &r) ||
+            !store_get(d->store, STORE_TAKES_PART, &key, b, sizeof b, &r.len)) &&
+           !decode_signed(env_takes_part, t, r.bytes, r.len);
+}
+
+/* False: some tags may be missing, because a part hasn't come. */
+static bool read_list(struct daemon *d, const struct vi_id *host, unsigned list,
+                      const struct env_takes_part *first, struct env_tags *all)
+{
+    struct env_takes_part t = *first;
+
+    all->n = 0;
+    for (unsigned part = 1;; part++) {
+        memcpy(all->envs[all->n], t.envs, t.n * sizeof t.envs[0]);
+        all->n += t.n;
+        if (t.n < ENV_TAGS)
+            return true;
+        if (part == ENV_LIST_PARTS || !read_part(d, host, list + part * ENV_LISTS, &t) ||
+            t.version != first->version)
+            return false;
+    }
+}
+
+static void go_through(const struct search *s, const struct vi_id *key,
+                       const struct env_takes_part *first)
+{
+    struct env_tags all, *t = &all;
     struct absent_host h;
-    cert_peer_id(&h.id, t->key);
-    if (!t->n || !is_absent(s->d, &h.id))
+
+    cert_peer_id(&h.id, first->key);
+    unsigned list = first->n && is_absent(s->d, &h.id) ? list_of(&h.id, key) : ENV_LISTS;
+    if (list == ENV_LISTS)
         return;
 
+    const bool may_lack_tags = !read_list(s->d, &h.id, list, first, t);
     envs_absent_name(s->d, &h.id, h.name);
     for (const struct env *e = envs_first(s->d); e; e = envs_next(s->d, e)) {
         uint8_t none[ENV_TAG_SIZE];
@@ -78,14 +127,14 @@ static int search(struct search s)
     while (gossip_record_next(d->gossip, &pos, &r))
         if ((r.kind == ENV_RECORD_TAKES_PART || r.kind == ENV_RECORD_ALSO_TAKES_PART) &&
             is_absent(d, &r.origin) && !decode_signed(env_takes_part, &t, r.bytes, r.len))
-            go_through(&s, &t);
+            go_through(&s, &r.key, &t);
 
     struct store_rows stored = store_rows(d->store, STORE_TAKES_PART);
     while (store_next(&stored))
         if (!gossip_record_get(d->gossip, ENV_RECORD_TAKES_PART, &stored.key, &r) &&
             !gossip_record_get(d->gossip, ENV_RECORD_ALSO_TAKES_PART, &stored.key, &r) &&
             !decode_signed(env_takes_part, &t, stored.value, stored.len))
-            go_through(&s, &t);
+            go_through(&s, &stored.key, &t);
     return stored.err;
 }
 

@@ -314,8 +314,8 @@ uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len)
     struct env_annex head;
     if (kind == ENV_RECORD_CHANGE) /* in seconds, so that a full store keeps the removals */
         return decode_signed(env_annex, &head, bytes, len) ? 1 : 1 + head.version / VI_SEC;
-    if (env_is_template(kind))
-        return !decode_signed(env_annex, &head, bytes, len) && !envs_by_id(d, &head.env);
+    if (envs_is_orphaned(d, &(struct gossip_record){kind, .bytes = bytes, .len = len}))
+        return 1;
     if (kind != ENV_RECORD_DEFINITION || env_definition_decode(&def, bytes, len) || !def.removed)
         return 0;
     /* A stored version may be a mere count, without a time. */
@@ -685,6 +685,8 @@ static void count_guest(struct daemon *d, const struct hv_guest *g)
     for (unsigned i = 0; i < g->n_vifs || i == 0; i++) {
         struct env *e = i ? envs_by_bridge(d, g->vifs[i].bridge) : envs_of_guest(d, g);
         bool declared = true;
+        if (e && g->n_vifs)
+            e->local_vifs += strcmp(g->vifs[i].bridge, e->lan.bridge) != 0;
         for (unsigned k = 0; e && k < g->n_vifs; k++) {
             if (envs_by_bridge(d, g->vifs[k].bridge) != e)
                 continue;
@@ -702,7 +704,7 @@ void envs_count_guests(struct daemon *d)
 {
     unsigned all = 0;
     for (struct env *e = envs_first(d); e; e = envs_next(d, e))
-        e->local_guests = e->lan.guests = 0;
+        e->local_guests = e->local_vifs = e->lan.guests = 0;
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         all += envs_of_guest(d, g) != NULL;
         if (!g->incoming)

@@ -62,6 +62,8 @@ struct env {
     vi_time retry_at;       /* when to try again to create the bridge */
     char problem[120];      /* why it can't be created; "": it can */
     unsigned local_guests;  /* guests that are on this host now */
+    unsigned local_vifs;    /* their interfaces on Violin's own bridge */
+    unsigned presence_page; /* for federation/presence.c, from 1; 0: it is on none */
     unsigned kept;          /* guests that Violin made and this host keeps, running or not */
     struct env_nodes nodes; /* their numbers, while the environment is protected */
     bool is_sought;         /* another domain replicates it, and has a stopped guest to find here */
@@ -145,6 +147,8 @@ void envs_note_home(const struct daemon *d, struct hv_description *guest);
 struct env *envs_by_bridge(const struct daemon *d, const char *bridge);
 /* The one whose rules, or whose settings for migration, this record has. */
 const struct env *envs_ruled_by(struct daemon *d, const struct gossip_record *r);
+/* Does it have settings of an environment that is gone? */
+bool envs_is_orphaned(struct daemon *d, const struct gossip_record *r);
 /* Another environment with the name and home of e. */
 const struct env *envs_same_name(const struct daemon *d, const struct env *e);
 /* The environment that a guest belongs to: that of its first interface's bridge, or the one for

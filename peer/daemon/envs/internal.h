@@ -12,6 +12,14 @@ struct unmanaged_guest {
     double pct, steal_pct;
 };
 
+/* A whole list. Its parts are records of one version, and part p has the key of the list p *
+ * ENV_LISTS later. An environment has at most its own tag, those of its nodes, and three more. */
+struct env_tags {
+    unsigned n;
+    uint8_t envs[ENV_LIST_PARTS * ENV_TAGS][ENV_TAG_SIZE];
+};
+_Static_assert(1 + ENV_NODE_WORDS + 3 < ENV_LIST_PARTS, "the last part is never full");
+
 struct envs {
     const struct envs_hooks *hooks;
     struct env *env[ENV_MAX]; /* NULL: this place has never been used */
@@ -19,7 +27,8 @@ struct envs {
     /* The lists of environments in which this host takes part, as others were told last. */
     struct {
         bool told;
-        struct env_takes_part list;
+        uint64_t version;
+        struct vi_id hash; /* of its tags */
     } published[ENV_LISTS];
     bool has_news;            /* for envs_publish() */
     vi_time participants_due; /* 0: they are up to date */
@@ -139,7 +148,7 @@ void envs_tag_only_stopped(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* It has nodes, and knows of no protection for them. */
 void envs_tag_unprotected(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* Further tags have one word each of a protected environment's `nodes`. */
-struct env_nodes envs_tagged_nodes(const struct env *e, const struct env_takes_part *t);
+struct env_nodes envs_tagged_nodes(const struct env *e, const struct env_tags *t);
 
 /* participants.c: the hosts that keep an environment from being removed, with this one. Those that
  * take part only so that a receiver finds their stopped guests don't count. */

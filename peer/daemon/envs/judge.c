@@ -123,6 +123,15 @@ const struct env *envs_ruled_by(struct daemon *d, const struct gossip_record *r)
     return decode_signed(env_annex, &a, r->bytes, r->len) ? NULL : envs_by_id(d, &a.env);
 }
 
+bool envs_is_orphaned(struct daemon *d, const struct gossip_record *r)
+{
+    bool adds_to_one = r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_PROTECTION ||
+                       r->kind == ENV_RECORD_MIGRATION || r->kind == ENV_RECORD_GRANT ||
+                       env_is_template(r->kind);
+
+    return adds_to_one && !envs_ruled_by(d, r);
+}
+
 /* Only the home domain knows an environment's protection. */
 static bool good_protection(struct daemon *d, const struct gossip_record *in)
 {
@@ -180,7 +189,8 @@ static bool good_list(const struct daemon *d, const struct gossip_record *in)
     if (decode_signed(env_takes_part, &t, in->bytes, in->len))
         return false;
     cert_peer_id(&id, t.key);
-    for (unsigned list = first ? 0 : 1; list < (first ? 1 : ENV_LISTS) && !good; list++) {
+    for (unsigned list = first ? 0 : 1; list < (first ? 1 : ENV_LISTS * ENV_LIST_PARTS) && !good;
+         list++) {
         env_list_key(&its, &id, list);
         good = vi_id_equal(&its, &in->key);
     }

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "overlay/overlay.h"
 #include "peer/base/fail.h"
 #include "peer/common/keeper/settings.h"
 #include "peer/daemon/envs/named.h"
@@ -199,6 +200,21 @@ static bool trouble(struct daemon *d, const struct env *e, char *out, size_t cap
                  "environment %s has no network on this host, because its bridge can't be created: "
                  "%s. `violin doctor` looks for the cause",
                  e->def.name, e->problem);
+        return true;
+    }
+    if (e->local_vifs > SWITCH_LOCAL_MACS) {
+        snprintf(out, cap,
+                 "environment %s has %u network interfaces on this host, and only %d reach other "
+                 "hosts: migrate some of its guests",
+                 e->def.name, e->local_vifs, SWITCH_LOCAL_MACS);
+        return true;
+    }
+    if (e->n_participants > SWITCH_PEERS && envs_takes_part(e)) {
+        snprintf(
+            out, cap,
+            "environment %s is on %u other hosts, and frames reach only %d of them: gather its "
+            "guests on fewer hosts",
+            e->def.name, e->n_participants, SWITCH_PEERS);
         return true;
     }
     if (!envs_same_name(d, e) || (meant = envs_by_name(d, e->def.name)) == e)

@@ -104,9 +104,11 @@ static void outbid_former_list(struct daemon *d, const struct gossip_record *r)
 {
     struct vi_id key;
 
-    for (unsigned list = 0; list < ENV_LISTS; list++) {
-        env_list_key(&key, &d->me.id, list);
-        if (vi_id_equal(&key, &r->key) && r->version > d->envs->published[list].list.version)
+    for (unsigned at = 0; at < ENV_LISTS * ENV_LIST_PARTS; at++) {
+        unsigned list = at % ENV_LISTS;
+
+        env_list_key(&key, &d->me.id, at);
+        if (vi_id_equal(&key, &r->key) && r->version > d->envs->published[list].version)
             d->envs->published[list].told = false;
     }
 }
@@ -221,7 +223,7 @@ static void tag_nodes(const struct env *e, unsigned word, uint8_t out[ENV_TAG_SI
     memcpy(out + NODES_PREFIX, &bits, sizeof bits);
 }
 
-struct env_nodes envs_tagged_nodes(const struct env *e, const struct env_takes_part *t)
+struct env_nodes envs_tagged_nodes(const struct env *e, const struct env_tags *t)
 {
     struct env_nodes nodes = {0};
     uint8_t own[ENV_TAG_SIZE];
@@ -254,28 +256,28 @@ unsigned envs_count_users(struct daemon *d, const struct env *e)
     return e->n_participants - MIN(only_sought, e->n_participants) + (e->local_guests || e->kept);
 }
 
-static void add_only_sought(struct daemon *d, unsigned list, struct env_takes_part *t)
+static void add_only_sought(struct daemon *d, unsigned list, struct env_tags *t)
 {
-    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
         const struct env *e = envs_at(d, i);
         if (e->used && e->is_sought && !has_use_for(e))
             tag_only_sought(e, t->envs[t->n++]);
     }
 }
 
-/* As far as there is room. Without such a tag, others assume that there are made guests. */
-static void add_none_made(struct daemon *d, unsigned list, struct env_takes_part *t)
+/* Without such a tag, others assume that there are made guests. */
+static void add_none_made(struct daemon *d, unsigned list, struct env_tags *t)
 {
-    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
         const struct env *e = envs_at(d, i);
         if (e->used && envs_takes_part(e) && !e->kept && !e->expecting && host_recovered(d))
             envs_tag_none_made(e, t->envs[t->n++]);
     }
 }
 
-static void add_only_lan(struct daemon *d, unsigned list, struct env_takes_part *t)
+static void add_only_lan(struct daemon *d, unsigned list, struct env_tags *t)
 {
-    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
         const struct env *e = envs_at(d, i);
         if (e->used && (e->attached || e->lan.near) && !e->local_guests && !e->kept &&
             !e->expecting && host_recovered(d))
@@ -285,12 +287,12 @@ static void add_only_lan(struct daemon *d, unsigned list, struct env_takes_part 
 
 /* Such guests need no frames, but a snapshot of their environment must not pass them over. Nor must
  * a round of replicas take it for granted that they have failed over. */
-static void add_only_stopped(struct daemon *d, unsigned list, struct env_takes_part *t)
+static void add_only_stopped(struct daemon *d, unsigned list, struct env_tags *t)
 {
     bool is_added[ENV_TAGS] = {false};
     struct found_guest g;
 
-    for (unsigned pos = 0; t->n < ENV_TAGS && host_find_next(d, &pos, &g);) {
+    for (unsigned pos = 0; host_find_next(d, &pos, &g);) {
         const struct env *e = g.listed ? NULL : envs_of_found(d, &g);
 
         if (!e || e->place / ENV_TAGS != list || is_added[e->place % ENV_TAGS])
@@ -312,9 +314,9 @@ static bool has_exposed_guest(struct daemon *d, const struct env *e)
     return false;
 }
 
-static void add_exposed(struct daemon *d, unsigned list, struct env_takes_part *t)
+static void add_exposed(struct daemon *d, unsigned list, struct env_tags *t)
 {
-    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
         struct env *e = envs_at(d, i);
         if (!e->used)
             continue;
@@ -329,75 +331,107 @@ static void add_exposed(struct daemon *d, unsigned list, struct env_takes_part *
 }
 
 /* So that others can tell after a failover whether they have all its nodes. */
-static void add_nodes(struct daemon *d, unsigned list, struct env_takes_part *t)
+static void add_nodes(struct daemon *d, unsigned list, struct env_tags *t)
 {
     for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
         const struct env *e = envs_at(d, i);
 
-        for (unsigned word = 0; e->used && word < ENV_NODE_WORDS && t->n < ENV_TAGS; word++)
+        for (unsigned word = 0; e->used && word < ENV_NODE_WORDS; word++)
             if (e->nodes.word[word])
                 tag_nodes(e, word, t->envs[t->n++]);
     }
 }
 
 /* A protection that is ordered after this host's death must not pass for its nodes' failover. */
-static void add_unprotected(struct daemon *d, unsigned list, struct env_takes_part *t)
+static void add_unprotected(struct daemon *d, unsigned list, struct env_tags *t)
 {
-    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
         const struct env *e = envs_at(d, i);
         if (e->used && e->kept && !memcmp(&e->nodes, &(struct env_nodes){0}, sizeof e->nodes))
             envs_tag_unprotected(e, t->envs[t->n++]);
     }
 }
 
-/* Those that keep a command from passing over a guest come first. Only they may fill the list, so
- * a full one tells others that some may be missing. */
-static void add_further_tags(struct daemon *d, unsigned list, struct env_takes_part *t)
+static void gather_tags(struct daemon *d, unsigned list, struct env_tags *t)
 {
+    t->n = 0;
+    if (list * ENV_TAGS >= envs_places(d))
+        return;
+
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
+        const struct env *e = envs_at(d, i);
+        if (e->used && envs_takes_part(e))
+            memcpy(t->envs[t->n++], e->def.id.b, ENV_TAG_SIZE);
+    }
     add_only_stopped(d, list, t);
     add_nodes(d, list, t);
     add_unprotected(d, list, t);
-    if (t->n == ENV_TAGS)
-        return;
-
     add_exposed(d, list, t);
     add_none_made(d, list, t);
     add_only_lan(d, list, t);
     add_only_sought(d, list, t);
-    t->n = MIN(t->n, ENV_TAGS - 1);
+}
+
+static uint8_t kind_of_list(unsigned at)
+{
+    return at ? ENV_RECORD_ALSO_TAKES_PART : ENV_RECORD_TAKES_PART;
+}
+
+static int publish_part(struct daemon *d, unsigned list, unsigned part, const struct env_tags *all,
+                        uint64_t version)
+{
+    const unsigned at = list + part * ENV_LISTS, first = part * ENV_TAGS;
+    struct env_takes_part t = {.version = version};
+    uint8_t b[ENV_RECORD_MAX];
+    struct gossip_record old;
+    struct vi_id key;
+
+    env_list_key(&key, &d->me.id, at);
+    bool is_needed = !at || (all->n && first <= all->n);
+    if (!is_needed && !gossip_record_get(d->gossip, kind_of_list(at), &key, &old))
+        return 0;
+
+    memcpy(t.key, d->me.ed_pk, sizeof t.key);
+    t.n = first < all->n ? MIN(all->n - first, ENV_TAGS) : 0;
+    memcpy(t.envs, all->envs[first], t.n * sizeof t.envs[0]);
+    int n = encode_signed(env_takes_part, &t, d->me.ed_sk, b, sizeof b);
+    return n < 0 ? n
+                 : net_gossip_record(d, kind_of_list(at), &key, &d->me.id, version, b, (size_t)n);
+}
+
+static uint64_t next_version(struct daemon *d, unsigned list)
+{
+    uint64_t version = (uint64_t)vi_clock_wall();
+    struct gossip_record old;
+    struct vi_id key;
+
+    for (unsigned at = list; at < ENV_LISTS * ENV_LIST_PARTS; at += ENV_LISTS) {
+        env_list_key(&key, &d->me.id, at);
+        if (gossip_record_get(d->gossip, kind_of_list(at), &key, &old))
+            version = MAX(version, old.version + 1);
+    }
+    return version;
 }
 
 static void publish_list(struct daemon *d, unsigned list)
 {
-    unsigned kind = list ? ENV_RECORD_ALSO_TAKES_PART : ENV_RECORD_TAKES_PART;
-    struct env_takes_part t = {.n = 0}, *last = &d->envs->published[list].list;
-    uint8_t b[ENV_RECORD_MAX];
-    struct gossip_record old;
-    struct vi_id key;
-    uint64_t version = (uint64_t)vi_clock_wall();
-    int n;
-    memcpy(t.key, d->me.ed_pk, 32);
-    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
-        const struct env *e = envs_at(d, i);
-        if (e->used && envs_takes_part(e))
-            memcpy(t.envs[t.n++], e->def.id.b, ENV_TAG_SIZE);
-    }
-    add_further_tags(d, list, &t);
-    if (d->envs->published[list].told && t.n == last->n &&
-        !memcmp(t.envs, last->envs, sizeof t.envs))
+    struct vi_id hash = {0};
+    struct env_tags t;
+
+    gather_tags(d, list, &t);
+    if (t.n)
+        vi_id_hash(&hash, "violin tags", t.envs, t.n * sizeof t.envs[0], NULL, 0);
+    if (d->envs->published[list].told && vi_id_equal(&hash, &d->envs->published[list].hash))
         return;
-    env_list_key(&key, &d->me.id, list);
-    if (gossip_record_get(d->gossip, (uint8_t)kind, &key, &old)) {
-        if (old.version >= version)
-            version = old.version + 1;
-    } else if (list && !t.n)
-        return; /* nobody knows of a further list, and none is needed */
-    t.version = version;
-    n = encode_signed(env_takes_part, &t, d->me.ed_sk, b, sizeof b);
-    if (n > 0 && !net_gossip_record(d, kind, &key, &d->me.id, t.version, b, (size_t)n)) {
-        *last = t;
-        d->envs->published[list].told = true;
-    }
+
+    const uint64_t version = next_version(d, list);
+    int err = 0;
+    for (unsigned part = 0; part < ENV_LIST_PARTS && !err; part++)
+        err = publish_part(d, list, part, &t, version);
+
+    d->envs->published[list].told = !err;
+    d->envs->published[list].hash = hash;
+    d->envs->published[list].version = t.n || !list ? version : 0;
 }
 
 void envs_publish_soon(struct daemon *d)

@@ -63,6 +63,7 @@
 #define ENV_TAG_SIZE      8  /* bytes of an environment's id that stand for it in TAKES_PART */
 #define ENV_TAGS          64 /* environments in one list */
 #define ENV_LISTS         (ENV_MAX / ENV_TAGS)
+#define ENV_LIST_PARTS    8 /* records of one list: a full one goes on in the next */
 #define ENV_BRIDGE_MAX    16
 #define ENV_BRIDGE_BYTES  4  /* bytes of an environment's id that its bridge's name has */
 #define ENV_RULES         32 /* rules of one environment */

@@ -18,11 +18,8 @@ static bool is_given_up(struct daemon *d, const struct env *e, const char *domai
 
 static bool may_have(struct daemon *d, const struct federation_host *h, const struct env *e)
 {
-    for (unsigned i = 0; i < h->said.n; i++)
-        if (!memcmp(e->def.id.b, h->said.envs[i], ENV_TAG_SIZE))
-            return abroad_is_ours(d, e) &&
-                   (!is_given_up(d, e, h->cert.domain) || h->said.version > e->migration.lost);
-    return false;
+    return abroad_is_ours(d, e) && presence_names(h->page, e) &&
+           (!is_given_up(d, e, h->cert.domain) || h->version > e->migration.lost);
 }
 
 /* The first environment of which it may have guests, or NULL. */
@@ -74,8 +71,9 @@ bool abroad_by_name(struct daemon *d, const char *name, struct vi_id *id)
 void abroad_forget(struct daemon *d, const struct vi_id *host)
 {
     struct federation_host *h = federation_host_of(d, host);
-    if (h && h->absent)
-        h->said.n = 0; /* federation_turn() drops it */
+
+    for (unsigned page = 0; h && h->absent && page < FEDERATION_PAGES; page++)
+        h->page[page].n = 0; /* federation_turn() drops it */
 }
 
 int abroad_lose(struct daemon *d, struct env *e, const char *domain, char *why, size_t cap)
@@ -84,8 +82,8 @@ int abroad_lose(struct daemon *d, struct env *e, const char *domain, char *why, 
 
     for (unsigned i = 0; i < d->federation->n_hosts; i++) {
         const struct federation_host *h = &d->federation->hosts[i];
-        if (!strcmp(h->cert.domain, domain) && may_have(d, h, e) && h->said.version > next.lost)
-            next.lost = h->said.version;
+        if (!strcmp(h->cert.domain, domain) && may_have(d, h, e) && h->version > next.lost)
+            next.lost = h->version;
     }
     return next.lost == e->migration.lost
                ? 0

@@ -21,10 +21,10 @@ static bool shared_tag(struct daemon *d, const uint8_t tag[ENV_TAG_SIZE])
     return false;
 }
 
-static bool names_shared_env(struct daemon *d, const struct federation_presence *p)
+static bool names_shared_env(struct daemon *d, unsigned n, const uint8_t *tags)
 {
-    for (unsigned i = 0; i < p->n; i++)
-        if (shared_tag(d, p->envs[i]))
+    for (unsigned i = 0; i < n; i++)
+        if (shared_tag(d, tags + (size_t)i * ENV_TAG_SIZE))
             return true;
     return false;
 }
@@ -55,7 +55,7 @@ static bool definition_goes_out(struct daemon *d, const struct gossip_record *r)
         return false;
     if (strcmp(e.home, d->me.cert.domain) != 0)
         return !e.removed && federation_knows(d, e.home) && !has_gone_out(d, r);
-    return e.n_allowed || has_gone_out(d, r);
+    return (e.n_allowed && !e.removed) || has_gone_out(d, r);
 }
 
 /* Does a record of the domain's gossip concern other domains? */
@@ -72,7 +72,7 @@ static bool goes_out(struct daemon *d, const struct gossip_record *r)
         decode_signed(federation_presence, &p, r->bytes, r->len) ||
         cert_decode(&c, p.cert, p.cert_len) || strcmp(c.domain, d->me.cert.domain))
         return false;
-    return !p.n || names_shared_env(d, &p);
+    return !p.n || names_shared_env(d, p.n, (const uint8_t *)p.envs);
 }
 
 /* Does a record of the representatives' gossip concern our domain? */
@@ -90,14 +90,16 @@ static bool comes_in(struct daemon *d, const struct gossip_record *r)
         r->kind == ENV_RECORD_GRANT)
         return rules_of(d, r, false);
     /* The representatives' gossip keeps the presence of a host that has been revoked since. */
-    if (r->kind != FEDERATION_RECORD_PRESENCE || federation_gone(d, &r->key) ||
+    if (r->kind != FEDERATION_RECORD_PRESENCE || federation_gone(d, &r->origin) ||
         decode_signed(federation_presence, &p, r->bytes, r->len) ||
         cert_decode(&c, p.cert, p.cert_len) || !strcmp(c.domain, d->me.cert.domain))
         return false;
 
     /* One that names only environments of third domains withdraws the one before it, too. */
-    const struct federation_host *known = federation_host_of(d, &r->key);
-    return names_shared_env(d, &p) || (known && (!p.n || names_shared_env(d, &known->said)));
+    const struct federation_host *known = federation_host_of(d, &r->origin);
+    const struct presence_page *was = known ? &known->page[p.page] : NULL;
+    return names_shared_env(d, p.n, (const uint8_t *)p.envs) ||
+           (was && (!p.n || names_shared_env(d, was->n, (const uint8_t *)was->envs)));
 }
 
 /* Copies our domain's revocations and rollovers, so that the other domains heed them. */
@@ -127,7 +129,7 @@ static bool has_room(struct daemon *d, const struct gossip_record *r)
     return r->kind != FEDERATION_RECORD_PRESENCE ||
            (!decode_signed(federation_presence, &p, r->bytes, r->len) &&
             !cert_decode(&c, p.cert, p.cert_len) &&
-            federation_room_presence(d, d->gossip, &r->key, c.domain));
+            federation_room_presence(d, d->gossip, &r->key, p.page, c.domain));
 }
 
 static void copy_out(struct daemon *d, bool definitions)
@@ -151,8 +153,9 @@ static void copy_in(struct daemon *d, bool definitions)
     uint8_t b[GOSSIP_RECORD_MAX];
 
     for (size_t pos = 0; gossip_record_next(d->federation->gossip, &pos, &r);) {
-        if ((r.kind == ENV_RECORD_DEFINITION) != definitions || !comes_in(d, &r) ||
-            (gossip_record_get(d->gossip, r.kind, &r.key, &have) && have.version >= r.version))
+        if ((r.kind == ENV_RECORD_DEFINITION) != definitions ||
+            (gossip_record_get(d->gossip, r.kind, &r.key, &have) && have.version >= r.version) ||
+            !comes_in(d, &r))
             continue;
         memcpy(b, r.bytes, r.len);
         if (!has_room(d, &r) ||

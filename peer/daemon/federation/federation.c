@@ -58,53 +58,6 @@ struct federation_host *federation_host_of(const struct daemon *d, const struct 
     return NULL;
 }
 
-/* If the table is full, the host that was silent for longest makes room. */
-static struct federation_host *add_host(struct daemon *d, const struct vi_id *peer)
-{
-    struct federation *f = d->federation;
-    struct federation_host *h = federation_host_of(d, peer);
-    if (h)
-        return h;
-    if (f->n_hosts == FEDERATION_HOSTS) {
-        h = &f->hosts[0];
-        for (unsigned i = 1; i < f->n_hosts; i++)
-            if (f->hosts[i].at < h->at)
-                h = &f->hosts[i];
-        (void)daemon_store_delete(d, STORE_FEDERATION_HOST, &h->id);
-    } else {
-        if (f->n_hosts == f->hosts_cap) {
-            unsigned cap = f->hosts_cap + 16;
-            struct federation_host *p = realloc(f->hosts, cap * sizeof *p);
-            if (!p)
-                return NULL;
-            f->hosts = p;
-            f->hosts_cap = cap;
-        }
-        h = &f->hosts[f->n_hosts++];
-    }
-    memset(h, 0, sizeof *h);
-    h->id = *peer;
-    return h;
-}
-
-void federation_drop_host(struct daemon *d, struct federation_host *h)
-{
-    struct gossip_event forget = {.kind = GOSSIP_EV_FORGET, .peer = h->id};
-    if (!h->absent) {
-        bool is_trusted = federation_find(d, h->cert.domain) && !federation_gone(d, &h->id);
-
-        if (d->mesh)
-            (is_trusted ? mesh_io_release : mesh_io_forget)(d->mesh, &h->id);
-        (void)gossip_step(d->gossip, daemon_now(), &forget);
-    }
-    h->absent = true;
-    if (abroad_has_host(d, NULL, &h->id) && !federation_gone(d, &h->id))
-        return;
-
-    (void)daemon_store_delete(d, STORE_FEDERATION_HOST, &h->id);
-    *h = d->federation->hosts[--d->federation->n_hosts];
-}
-
 /* ---- judgements ---- */
 
 /* Is it a certificate by a trusted authority, of this domain or another? Whether it has expired is
@@ -145,10 +98,12 @@ static bool judge_presence(struct daemon *d, const struct gossip *g, const struc
         !good_cert(d, p.cert, p.cert_len, &c))
         return false;
     cert_peer_id(&id, c.ed);
-    return vi_id_equal(&in->key, &id) && vi_id_equal(&in->origin, &id) &&
+
+    const struct vi_id key = federation_presence_key(&id, p.page);
+    return vi_id_equal(&in->key, &key) && vi_id_equal(&in->origin, &id) &&
            p.version == in->version &&
            federation_verify(FEDERATION_RECORD_PRESENCE, in->bytes, in->len, c.ed) == 0 &&
-           federation_room_presence(d, g, &in->key, c.domain);
+           federation_room_presence(d, g, &in->key, p.page, c.domain);
 }
 
 /* Any of our own members may say it, because it tells only where to reach a domain and how
@@ -227,12 +182,10 @@ bool federation_definition(struct daemon *d, const struct env_definition *e, str
 bool federation_takes_part(struct daemon *d, const struct vi_id *peer)
 {
     const struct federation_host *h = federation_host_of(d, peer);
-    for (unsigned i = 0; h && !h->absent && i < h->said.n; i++)
-        for (unsigned k = 0; k < envs_places(d); k++)
-            if (envs_at(d, k)->used &&
-                !memcmp(envs_at(d, k)->def.id.b, h->said.envs[i], ENV_TAG_SIZE) &&
-                env_allows(&envs_at(d, k)->def, h->cert.domain))
-                return true;
+
+    for (const struct env *e = envs_first(d); h && !h->absent && e; e = envs_next(d, e))
+        if (env_allows(&e->def, h->cert.domain) && presence_names(h->page, e))
+            return true;
     return false;
 }
 
@@ -333,8 +286,8 @@ bool federation_introduce(struct daemon *d, const struct vi_id *peer)
     const struct federation_host *h = federation_host_of(d, peer);
     if (!h)
         return d->federation && introduce_representative(d, peer);
-    return h->said.addr.family && federation_find(d, h->cert.domain) &&
-           mesh_io_connect(d->mesh, peer, h->cert.x, &h->said.addr) == 0;
+    return h->addr.family && federation_find(d, h->cert.domain) &&
+           mesh_io_connect(d->mesh, peer, h->cert.x, &h->addr) == 0;
 }
 
 const char *federation_name(const struct daemon *d, const struct vi_id *peer)
@@ -354,114 +307,11 @@ unsigned federation_participants(struct daemon *d, const struct env *e, struct v
     unsigned n = 0;
     for (unsigned i = 0; d->federation && i < d->federation->n_hosts; i++) {
         const struct federation_host *h = &d->federation->hosts[i];
-        bool in = false;
-        for (unsigned k = 0; k < h->said.n; k++)
-            in |= !memcmp(e->def.id.b, h->said.envs[k], ENV_TAG_SIZE);
-        if (in && !h->absent && n < most && env_allows(&e->def, h->cert.domain))
+        if (!h->absent && n < most && env_allows(&e->def, h->cert.domain) &&
+            presence_names(h->page, e))
             out[n++] = h->id;
     }
     return n;
-}
-
-/* What this host has said before its restart holds for the others until it says otherwise. The
- * gossip tells of a presence that the store has lost. */
-static bool has_presence_to_withdraw(struct daemon *d)
-{
-    struct federation_presence former;
-    struct gossip_record r;
-
-    if (d->federation->presence.version)
-        return d->federation->presence.n > 0;
-    if (host_guests_unknown(d) || !host_recovered(d))
-        return false;
-    return d->federation->is_stored_as_present ||
-           (gossip_record_get(d->gossip, FEDERATION_RECORD_PRESENCE, &d->me.id, &r) &&
-            !decode_signed(federation_presence, &former, r.bytes, r.len) && former.n > 0);
-}
-
-static void store_presence(struct daemon *d, bool is_present)
-{
-    if (is_present == d->federation->is_stored_as_present)
-        return;
-    if (store_set_number(d->store, STORED_PRESENCE, is_present))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-    else
-        d->federation->is_stored_as_present = is_present;
-}
-
-/* Tells the other domains in which environments this host takes part, among those that may span
- * domains. Says it when that or the address changes, and every FEDERATION_PRESENCE. */
-static void federation_say_presence(struct daemon *d, vi_time now)
-{
-    struct federation_presence p = {.addr = *net_own_address(d)};
-    struct gossip_record former;
-    uint8_t b[FEDERATION_RECORD_MAX];
-    size_t len;
-    int n;
-    for (const struct env *e = envs_first(d); e && p.n < FEDERATION_TAGS; e = envs_next(d, e))
-        if (envs_takes_part(e) && (e->def.n_allowed || strcmp(e->def.home, d->me.cert.domain)))
-            memcpy(p.envs[p.n++], e->def.id.b, ENV_TAG_SIZE);
-    if ((!p.n && !has_presence_to_withdraw(d)) ||
-        (now < d->federation->presence_at && p.n == d->federation->presence.n &&
-         !memcmp(p.envs, d->federation->presence.envs, sizeof p.envs) &&
-         mesh_addr_equal(&p.addr, &d->federation->presence.addr)))
-        return;
-    p.version = (uint64_t)vi_clock_wall();
-    if (p.version <= d->federation->presence.version)
-        p.version = d->federation->presence.version + 1;
-    /* A record from before a restart has a greater version if the clock was ahead then. */
-    if (gossip_record_get(d->gossip, FEDERATION_RECORD_PRESENCE, &d->me.id, &former) &&
-        p.version <= former.version)
-        p.version = former.version + 1;
-    if (cert_encode(&d->me.cert, p.cert, sizeof p.cert, &len))
-        return;
-    p.cert_len = (unsigned)len;
-    n = encode_signed(federation_presence, &p, d->me.ed_sk, b, sizeof b);
-    if (n > 0 && !net_gossip_record(d, FEDERATION_RECORD_PRESENCE, &d->me.id, &d->me.id, p.version,
-                                    b, (size_t)n)) {
-        store_presence(d, p.n > 0);
-        d->federation->presence = p;
-        d->federation->publish_at = 0;
-        d->federation->presence_at = now + FEDERATION_PRESENCE;
-    }
-}
-
-static void load_presence(struct daemon *d, const struct store_rows *r)
-{
-    struct federation_host was = {.id = r->key, .absent = true}, *h;
-    if (!decode_signed(federation_presence, &was.said, r->value, r->len) &&
-        !cert_decode(&was.cert, was.said.cert, was.said.cert_len) && (h = add_host(d, &was.id)))
-        *h = was;
-}
-
-static void take_presence(struct daemon *d, const uint8_t *bytes, size_t len, vi_time age)
-{
-    struct federation_presence p;
-    struct federation_host *h;
-    struct vi_id id;
-    struct cert c;
-    if (decode_signed(federation_presence, &p, bytes, len) || cert_decode(&c, p.cert, p.cert_len))
-        return;
-    if (net_ours(d, &c)) { /* a representative passes it on soon */
-        if (d->federation->publish_at > daemon_now() + VI_SEC)
-            d->federation->publish_at = daemon_now() + VI_SEC;
-        return;
-    }
-
-    cert_peer_id(&id, c.ed);
-    h = p.n ? add_host(d, &id) : federation_host_of(d, &id);
-    if (!h)
-        return;
-    if (p.n != h->said.n || memcmp(p.envs, h->said.envs, p.n * sizeof p.envs[0]) ||
-        !mesh_addr_equal(&p.addr, &h->said.addr))
-        daemon_store_put(d, STORE_FEDERATION_HOST, &id, bytes, len);
-    h->absent = false;
-    h->said = p;
-    h->cert = c;
-    h->at = daemon_now() - age;
-    if (p.addr.family)
-        (void)mesh_io_connect(d->mesh, &id, c.x, &p.addr);
-    envs_participants(d);
 }
 
 /* ---- views ---- */
@@ -514,7 +364,7 @@ void federation_take(struct daemon *d, unsigned kind, const uint8_t *bytes, size
     else if (kind == FEDERATION_RECORD_VIEW)
         take_view(d, bytes, len);
     else if (kind == FEDERATION_RECORD_PRESENCE)
-        take_presence(d, bytes, len, age);
+        presence_take(d, bytes, len, age);
     else if (kind == FEDERATION_RECORD_STATEMENT)
         federation_take_statement(d, bytes, len, true);
 }
@@ -598,12 +448,10 @@ void federation_load(struct daemon *d)
     struct federation_domain *f;
     struct federation_view v;
     federation_load_trust(d);
-    d->federation->is_stored_as_present = store_number(d->store, STORED_PRESENCE, 0);
     for (struct store_rows r = store_rows(d->store, STORE_FEDERATION_VIEW); store_next(&r);)
         if (!read_view(&v, r.value, r.len) && (f = federation_find(d, v.summary.domain)))
             f->view = v; /* for the address; `heard` stays 0, so the old load isn't used */
-    for (struct store_rows r = store_rows(d->store, STORE_FEDERATION_HOST); store_next(&r);)
-        load_presence(d, &r);
+    presence_load(d);
     federation_publish_trust(d);
 }
 
@@ -611,15 +459,14 @@ void federation_turn(struct daemon *d, vi_time now)
 {
     if (now >= d->federation->tidy_at) {
         d->federation->tidy_at = now + FEDERATION_TIDY;
-        for (unsigned i = d->federation->n_hosts; i > 0; i--)
-            if (d->federation->hosts[i - 1].absent ||
-                now - d->federation->hosts[i - 1].at > FEDERATION_FORGET)
-                federation_drop_host(d, &d->federation->hosts[i - 1]);
+        presence_tidy(d, now);
+        federation_forget_removed(d, d->gossip);
+        federation_forget_removed(d, d->federation->gossip);
         federation_restate(d);
         if (d->federation->rep.acting)
             envs_resign(d, false);
     }
-    federation_say_presence(d, now);
+    presence_say(d, now);
     represent_tick(d, now);
 }
 

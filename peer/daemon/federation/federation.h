@@ -76,6 +76,8 @@ bool federation_definition(struct daemon *d, const struct env_definition *e, str
  * room. */
 bool federation_room_definition(struct daemon *d, const struct gossip *g,
                                 const struct env_definition *e);
+/* The limit that keeps further environments of that domain out, as a phrase, or NULL. */
+const char *federation_env_limit_met(void *daemon, const struct vi_id *domain);
 
 /* ---- the member that represents this domain ---- */
 

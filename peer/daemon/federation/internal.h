@@ -9,9 +9,10 @@
  * own. What is beyond a limit is ignored, with a warning; what was there stays. */
 #define FEDERATION_HOSTS          1024 /* hosts that take part in an environment with us */
 #define FEDERATION_HOSTS_EACH     512
-#define FEDERATION_ENVS           32 /* environments that may be here; a host knows ENV_MAX */
-#define FEDERATION_ENVS_EACH      16
-#define FEDERATION_ENVS_EVER      256  /* of one domain, counting those that it has removed */
+#define FEDERATION_ENVS           384 /* environments that may be here; a host knows ENV_MAX */
+#define FEDERATION_ENVS_EACH      256
+#define FEDERATION_MORE_PAGES     4    /* further pages of presences, for each of those hosts */
+#define FEDERATION_REMOVALS       512  /* of environments, in one gossip; the oldest give way */
 #define FEDERATION_GONE           1024 /* revoked hosts */
 #define FEDERATION_GONE_EACH      256
 #define FEDERATION_STATEMENTS     2048 /* stored statements about other domains' keys */
@@ -31,12 +32,21 @@
 #define FEDERATION_TIDY     (15 * VI_SEC) /* between looks at what to forget or sign again */
 #define FEDERATION_PRESENCE (10 * VI_MIN) /* between repetitions of this host's presence */
 
-#define STORED_PRESENCE "federation-present" /* the number's name in the store */
+#define STORED_PRESENCE "federation-present" /* the store's name of `stored_pages` */
+
+struct presence_page {
+    uint64_t version; /* 0: there is none */
+    vi_time at;       /* when it was said last */
+    unsigned n;
+    uint8_t envs[FEDERATION_TAGS][ENV_TAG_SIZE];
+};
 
 /* A host of another domain that takes part in an environment that is known here. */
 struct federation_host {
     struct vi_id id;
-    struct federation_presence said;
+    uint64_t version; /* of its latest page */
+    struct mesh_addr addr;
+    struct presence_page page[FEDERATION_PAGES];
     struct cert cert;
     vi_time at;  /* when it said so last */
     bool absent; /* it takes part in nothing, and is only remembered: see abroad.h */
@@ -81,9 +91,10 @@ struct federation {
     unsigned names_round;
     vi_time redirected_at; /* when this host last told somebody who represents us */
 
-    vi_time presence_at;
-    struct federation_presence presence; /* what this host said last; version 0: nothing */
-    bool is_stored_as_present;           /* that named an environment, also before a restart */
+    struct presence_page said[FEDERATION_PAGES]; /* by this host */
+    struct mesh_addr said_addr;
+    uint64_t said_version;
+    unsigned stored_pages; /* no later one has named an environment, also before a restart */
     vi_time tidy_at;
 };
 
@@ -92,8 +103,6 @@ struct federation {
 struct federation_host *federation_host_of(const struct daemon *d, const struct vi_id *peer);
 /* How the host with this certificate is reached. */
 void federation_seed(struct seed *s, const struct cert *c, const struct mesh_addr *a);
-/* One that may have guests of this domain stays as absent, unless it was revoked. */
-void federation_drop_host(struct daemon *d, struct federation_host *h);
 /* Apart from representing. A peer isn't told that its session has ended, and its next calls fail.
  */
 bool federation_needs_session(struct daemon *d, const struct vi_id *peer);
@@ -109,12 +118,24 @@ void federation_take(struct daemon *d, unsigned kind, const uint8_t *bytes, size
 /* The card that `violin federate --card` prints. VI_ESTATE: no address is known. */
 int federation_own_card(struct daemon *d, struct federation_card *card, bool by_name);
 
+/* presence.c */
+bool presence_names(const struct presence_page pages[FEDERATION_PAGES], const struct env *e);
+/* One that may have guests of this domain stays as absent, unless it was revoked. */
+void federation_drop_host(struct daemon *d, struct federation_host *h);
+void presence_say(struct daemon *d, vi_time now);
+void presence_take(struct daemon *d, const uint8_t *bytes, size_t len, vi_time age);
+void presence_load(struct daemon *d);
+/* Forgets hosts and pages that nobody repeats. */
+void presence_tidy(struct daemon *d, vi_time now);
+
 /* limits.c */
 bool federation_version_sane(uint64_t version);
 /* Is there room for one more host that takes part, or that represents the domain? What is in the
  * gossip g already has its room. */
 bool federation_room_presence(struct daemon *d, const struct gossip *g, const struct vi_id *key,
-                              const char *domain);
+                              unsigned page, const char *domain);
+/* Drops what is left of removed environments, beyond FEDERATION_REMOVALS. g may be NULL. */
+void federation_forget_removed(struct daemon *d, struct gossip *g);
 bool federation_room_representative(struct daemon *d, const struct vi_id *id, const char *domain);
 /* Counts the sessions with hosts of another domain (NULL: of all others) that take part in no
  * environment here, without the peer `but`. */

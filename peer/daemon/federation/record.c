@@ -108,7 +108,8 @@ const struct signed_codec federation_presence_signed = {label, FEDERATION_RECORD
         F_ANY(federation_presence, addr.port),
         F_CUSTOM(federation_presence, addr, write_ip, read_ip),
         F_BIN(federation_presence, envs, n),
-        F_BIN(federation_presence, cert, cert_len)))};
+        F_BIN(federation_presence, cert, cert_len),
+        F_OPTIONAL(F_UINT(federation_presence, page, FEDERATION_PAGES - 1))))};
 /* clang-format on */
 
 /* ---- signatures ---- */
@@ -116,6 +117,14 @@ const struct signed_codec federation_presence_signed = {label, FEDERATION_RECORD
 int federation_verify(unsigned kind, const uint8_t *data, size_t len, const uint8_t pk[32])
 {
     return signed_verify(label, (uint8_t)kind, data, len, pk);
+}
+
+struct vi_id federation_presence_key(const struct vi_id *host, unsigned page)
+{
+    struct vi_id key = *host;
+
+    key.b[0] ^= (uint8_t)page; /* the gossip tells keys apart by their first bytes */
+    return key;
 }
 
 void federation_domain_key(struct vi_id *key, const char *domain)

@@ -10,7 +10,7 @@
  *   view       What our representative knows of another domain: its summary and where to reach it.
  *              In the domain's own gossip.
  *   presence   "I take part in these environments, and this is my address." From each host whose
- *              environments may span domains, in both gossips.
+ *              environments may span domains, in both gossips. It has as many pages as they need.
  *   statement  Another domain's revocation or rollover (peer/common/keys/statements.h), in both
  * gossips.
  *
@@ -35,7 +35,8 @@
 #define FEDERATION_SUMMARY_MAX 512 /* bytes of a summary */
 #define FEDERATION_DOMAINS     100 /* that one domain can trust */
 #define FEDERATION_SEEDS       3   /* addresses in a card or a trust record */
-#define FEDERATION_TAGS        16  /* environments in a presence; others stay in their domain */
+#define FEDERATION_TAGS        16  /* environments on one page of a presence */
+#define FEDERATION_PAGES       (ENV_MAX / FEDERATION_TAGS)
 #define FEDERATION_STALE       (60 * VI_SEC) /* an older summary isn't used any more */
 #define FEDERATION_PUBLISH     (10 * VI_SEC) /* between summaries for the other representatives */
 #define FEDERATION_VIEW        (30 * VI_SEC) /* between views for the domain's own members */
@@ -103,12 +104,15 @@ extern const struct signed_codec federation_view_signed;
 struct federation_presence {
     uint64_t version;
     struct mesh_addr addr;
-    unsigned n; /* environments; 0: the host takes part in none any more */
+    unsigned n; /* environments; 0: this page has none any more */
     uint8_t envs[FEDERATION_TAGS][ENV_TAG_SIZE];
     unsigned cert_len;
     uint8_t cert[CERT_MAX];
+    unsigned page;
 };
 extern const struct signed_codec federation_presence_signed;
+/* The first page has the host's id. */
+struct vi_id federation_presence_key(const struct vi_id *host, unsigned page);
 
 /* ---- all records ---- */
 

@@ -623,7 +623,7 @@ vi_time federation_deadline(const struct daemon *d)
         t = f->publish_at < t ? f->publish_at : t;
         t = f->view_at < t ? f->view_at : t;
     }
-    return f->presence_at > daemon_now() && f->presence_at < t ? f->presence_at : t;
+    return t;
 }
 
 void represent_open(struct daemon *d)

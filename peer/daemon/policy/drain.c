@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/policy/drain_sent.h"
@@ -92,9 +93,8 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
     if (!d->orders->drain_until)
         why = "this host is not being drained";
     else if (s.view.migrating)
-        why = handover_hangs(d, &g->uuid)
-                  ? "its migration waits for the other host or for you: see `violin handover list`"
-                  : "it is migrating";
+        why = handover_hangs(d, &g->uuid) ? PHRASE_MIGRATION_HANGS ": see `violin handover list`"
+                                          : "it is migrating";
     else if (s.state == STATUS_ARRIVING)
         why = "it is just arriving";
     else if (job.verdict != JOB_RUNS_BESIDE) {

@@ -271,6 +271,7 @@ static void warn_of_shortage(struct daemon *d)
 
 static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
 {
+    _Static_assert(POLICY_ENVS >= ENV_MAX, "the policy knows each environment");
     static struct policy_env envs[POLICY_ENVS];
     struct policy_failover failovers[POLICY_GUESTS];
     struct policy_event ev = {.kind = kind};

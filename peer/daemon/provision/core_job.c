@@ -14,10 +14,11 @@
 
 #include "peer/base/fail.h"
 
-#define LATER     (2 * VI_SEC)  /* until a host is asked again that is silent or has a problem */
-#define RENEW     (15 * VI_SEC) /* of a lease, while other guests wait for theirs */
-#define REMIND    (5 * VI_SEC)  /* a host abroad of a guest that is made: it can't ask the job */
-#define DROP_MOST (30 * VI_SEC) /* then the other hosts find out by themselves */
+#define LATER       (2 * VI_SEC)  /* until a host is asked again that is silent or has a problem */
+#define RENEW       (15 * VI_SEC) /* of a lease, while other guests wait for theirs */
+#define REMIND      (5 * VI_SEC)  /* a host abroad of a guest that is made: it can't ask the job */
+#define RETURN_MOST (10 * VI_MIN) /* for a host with a committed guest, which may be rebooting */
+#define DROP_MOST   (30 * VI_SEC) /* then the other hosts find out by themselves */
 
 /* ---- jobs ---- */
 
@@ -223,7 +224,7 @@ static void ask(struct provision *m, vi_time now, struct provision_job *j, struc
 /* ---- answers ---- */
 
 /* A committed guest isn't made again abroad, where that would evade the limits. Nor does the job
- * wait for ever for another domain, or for a revoked host. The other guests run, so the environment
+ * wait for ever for a host that is gone. The other guests run, so the environment
  * stays. */
 static void lose(struct provision_job *j, struct provision_item *t, const char *what)
 {
@@ -260,6 +261,8 @@ static void unanswered(struct provision *m, vi_time now, struct provision_job *j
         lose(j, t, "in another domain doesn't answer");
     else if (j->phase == JOB_RUNNING && is_revoked(m, &t->host))
         lose(j, t, "was revoked");
+    else if (j->phase == JOB_RUNNING && now - t->since > RETURN_MOST)
+        lose(j, t, "doesn't answer any more");
 }
 
 static void fail(struct provision_job *j, vi_time now, const struct provision_item *t,

@@ -135,6 +135,17 @@ static void print_commands(struct cli_client *c, const char *host)
     }
 }
 
+/* Room would change nothing for these. */
+static unsigned advise_on_migrations(const msgpack_object *guests)
+{
+    unsigned n = 0;
+
+    for (const msgpack_object *g = NULL; cli_each(guests, &g);)
+        if (strstr(cli_text(g, "why"), PHRASE_MIGRATION_HANGS) && !n++)
+            fprintf(stderr, "%s: %s\n", cli_text(g, "name"), cli_text(g, "why"));
+    return n;
+}
+
 /* Says on the standard error who is left and what to do. r is not valid afterwards. */
 static void say_stuck(struct cli_client *c, const msgpack_object *r)
 {
@@ -149,7 +160,7 @@ static void say_stuck(struct cli_client *c, const msgpack_object *r)
     vi_text_add(c->error, sizeof c->error, ", and it still has %s",
                 n ? names : "guests that aren't known");
     cli_print_error(c);
-    if (!n || advise_on_rules(r, NULL) < guests_of(r))
+    if (!n || advise_on_migrations(guests) + advise_on_rules(r, NULL) < guests_of(r))
         print_commands(c, host);
     fprintf(stderr, "The draining goes on until `violin undrain`.\n");
     fprintf(stderr, "`violin guests` on %s shows all that keeps a guest there.\n", host);

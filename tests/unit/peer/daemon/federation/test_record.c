@@ -157,6 +157,14 @@ static void presences(void **state)
     CHECK_RECORD(FEDERATION_RECORD_PRESENCE, federation_presence, b, n);
     assert_int_equal(decode_signed(federation_presence, &back, b, (size_t)n), 0);
     assert_memory_equal(&back, &p, sizeof p);
+    for (p.page = 1; p.page <= FEDERATION_PAGES; p.page++) {
+        n = encode_signed(federation_presence, &p, sk, b, sizeof b);
+        assert_true(n > 0);
+        int err = decode_signed(federation_presence, &back, b, (size_t)n);
+        assert_int_equal(err, p.page < FEDERATION_PAGES ? 0 : VI_EPROTO);
+        assert_true(err || back.page == p.page);
+    }
+    p.page = 0;
     p.n = FEDERATION_TAGS + 1;
     assert_int_equal(encode_signed(federation_presence, &p, sk, b, sizeof b), VI_EINVAL);
     p = (struct federation_presence){.version = 9};
