@@ -215,6 +215,8 @@ check-long: need-all
 long-operator:
 	$(Q)$(MAKE) check-operator COMMANDS=20000 LABS=2 SEED=$$(date +%s)
 long-orders:
+	$(Q)$(MAKE) check-limits
+	$(Q)$(MAKE) check-orders LARGE=10000 SEED=$$(date +%s)
 	$(Q)$(MAKE) check-orders SEEDS=40 COMMANDS=625 LABS=$(CORES) SEED=$$(date +%s)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive %/twice,$(SIMS))"

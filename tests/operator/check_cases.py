@@ -12,8 +12,10 @@ import burst_cases  # noqa: E402, F401
 import cases  # noqa: E402, F401
 import copy_cases  # noqa: E402, F401
 import lender_cases  # noqa: E402, F401
+import limit_cases  # noqa: E402, F401
 import name_cases  # noqa: E402, F401
 import server_cases  # noqa: E402, F401
+import size_cases  # noqa: E402, F401
 import status_cases  # noqa: E402, F401
 from crossings import CROSSINGS  # noqa: E402
 from scripts import CASES  # noqa: E402
@@ -52,7 +54,8 @@ def main():
     if unknown := set(sys.argv[1:]) - CASES.keys():
         sys.exit(f"there is no case `{unknown.pop()}`: use one of {', '.join(CASES)}")
 
-    verdicts = [passes(CASES[name]) for name in sys.argv[1:] or CASES]
+    names = sys.argv[1:] or [name for name in CASES if name.startswith("limit_") == bool(os.environ.get("LIMITS"))]
+    verdicts = [passes(CASES[name]) for name in names]
     print(f"check_cases: {verdicts.count(True)} passed, {verdicts.count(False)} failed")
     return not all(verdicts)
 

@@ -8,6 +8,7 @@ import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
+import large
 import namesakes
 import rightless
 import shift
@@ -23,13 +24,18 @@ SITES = number("SITES", 1)  # losses of the home, after those
 NAMESAKES = number("NAMESAKES", 30)  # commands for guests of one name in both domains, between those two
 TURNS = number("TURNS", 3)  # mishaps while jobs take turns, after the namesakes
 RIGHTLESS = number("RIGHTLESS", 40)  # commands of a host without `operate`, after those jobs
+LARGE = number("LARGE", 0)  # commands of the large profile, instead of all those
 EVERY_KIND_FROM = 1800
 VARIABLES = """HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS SITES NAMESAKES
-               TURNS RIGHTLESS""".split()
+               TURNS RIGHTLESS LARGE""".split()
 
 
 def operate(world):
     world.form()
+    if LARGE:
+        large.play(world, LARGE)
+        return
+
     shift.add_lanes(world)
     if COMMANDS:
         shift.work(world, math.inf, COMMANDS)
@@ -102,7 +108,7 @@ def main():
     verdicts = [not result.failures for result in results]
     if number("TWICE", not has_seed):
         verdicts.append(replays(seeds[0]))
-    verdicts.append(shift.report(results, EVERY_KIND_FROM))
+    verdicts.append(shift.report(results, EVERY_KIND_FROM, [] if LARGE else shift.PLAYED))
     print(f"check_orders: {verdicts.count(True)} passed, {verdicts.count(False)} failed")
     return not all(verdicts)
 

@@ -81,10 +81,10 @@ def total(results, name):
     return functools.reduce(collections.Counter.__add__, (getattr(result, name) for result in results))
 
 
-def report(results, every_kind_from):
+def report(results, every_kind_from, actions=PLAYED):
     """Returns whether enough commands have succeeded. A run with fewer commands may miss a rare kind by chance."""
     given, succeeded, happened, cpu = (total(results, name) for name in ("given", "succeeded", "happened", "cpu"))
-    kinds = sorted({*given, *(action.kind for action in PLAYED if not action.kind.startswith("xl "))})
+    kinds = sorted({*given, *(action.kind for action in actions if not action.kind.startswith("xl "))})
 
     print(f"{'command':30}{'given':>8}{'succeeded':>11}")
     for kind in kinds:

@@ -17,6 +17,11 @@ $(BUILD)/tests/orders: $(ORDERS_OBJ) $(COMMAND_STATICS) $(BUILD)/libsim.a $(BUIL
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) $(TESTLINK) -Wl,@$@.wrapped -o $@ $^ \
 	    -l:$(notdir $(firstword $(wildcard $(shell pkg-config --variable=libdir libuv)/libuv*.a))) $(filter-out -luv,$(LDLIBS))
 
+.PHONY: check-limits
+check-limits: need $(BUILD)/tests/orders
+	$(Q)LIMITS=1 ORDERS=$(BUILD)/tests/orders PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 86400 limits \
+	    "$(PYTHON) tests/operator/check_cases.py"
+
 .PHONY: check-orders
 check-orders: need $(BUILD)/tests/orders
 	$(Q)ORDERS=$(BUILD)/tests/orders PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 86400 orders \
