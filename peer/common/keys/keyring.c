@@ -404,15 +404,15 @@ static int judge_old(const struct keyring *k, const struct cert *old, vi_time wa
     if (blocklist_find(&k->revoked, &peer))
         return vi_fail(VI_EREFUSED, why, cap, "that host was revoked");
     /* A host that may renew others needs nobody's word for itself. */
-    if (!memcmp(old->ed, k->me->ed_pk, CERT_KEY) ||
-        (excused(k, old, wall) && is_kept(k, &peer, old, &kept)))
+    bool is_own = !memcmp(old->ed, k->me->ed_pk, CERT_KEY);
+    if (is_own || (excused(k, old, wall) && is_kept(k, &peer, old, &kept)))
         wall = old->not_before;
     err = trust_check_former(k->trust, old, wall);
     if (err == VI_EEXPIRED)
         snprintf(why, cap, "that certificate has expired: the host must join again");
     else if (err)
         snprintf(why, cap, "that certificate wasn't signed by this domain's authority");
-    if (!err && (trust_check(k->trust, old, wall) || issuer_blocked(k, old)) &&
+    if (!err && (trust_check(k->trust, old, wall) || (!is_own && issuer_blocked(k, old))) &&
         !is_kept(k, &peer, old, &kept))
         err = vi_fail(
             VI_EAUTH, why, cap,

@@ -308,7 +308,12 @@ static void test_revoked_delegate(void **unused)
     assert_true(keyring_refuses(&a.ring, &thief.me.id, &forged));
     assert_int_equal(
         keyring_renew(&a.ring, authority.sk, &forged, WALL, DAY, &mine, why, sizeof why), VI_EAUTH);
-    /* nor does it revoke any more, nor get a delegation again */
+    /* a host knows itself, although it keeps only the certificates of others */
+    assert_true(deliver(&c, &d) && deliver(&c, &l));
+    assert_int_equal(cert_issue_as_delegate(&c.me.cert, &b.me.delegation, b.me.ed_sk), 0);
+    assert_int_equal(
+        keyring_renew(&c.ring, authority.sk, &c.me.cert, WALL, DAY, &mine, why, sizeof why), 0);
+    /* the delegate revokes no more, and gets no delegation again */
     l = revocation_of(&c, &authority, &b.me.delegation, b.me.ed_sk, 1);
     assert_false(accepts(&a, &l));
     d = delegate(&b, &authority, CERT_REVOKE, WALL + 5, WALL + 9 * DAY);
