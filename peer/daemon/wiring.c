@@ -247,6 +247,7 @@ static void sign_again(struct daemon *d, bool all)
 {
     places_rules_resign(d, all);
     envs_resign(d, all);
+    remote_mode_resign(d);
 }
 
 static const struct authority_hooks authority_hooks = {.turned_out = turned_out,

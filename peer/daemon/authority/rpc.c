@@ -199,6 +199,9 @@ void authority_do_invite(struct daemon *d, struct rpc_call *call)
                   "this host's address isn't known; set `advertise` in the configuration");
         return;
     }
+
+    /* If the authority's key was imported a moment ago, this host has no delegation yet. */
+    authority_issue_turn(d);
     err = invites_make(d->authority->invites, &d->rng, vi_clock_wall(), (unsigned)uses,
                        (vi_time)ttl * VI_SEC,
                        (operate ? INVITE_OPERATE : 0U) | (no_env ? INVITE_NO_ENV : 0U),

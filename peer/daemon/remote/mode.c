@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/log.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/remote/mode_record.h"
 
@@ -27,14 +28,20 @@ static int spread(struct daemon *d, const struct mode_record *r, const uint8_t *
     return net_gossip_record(d, MODE_RECORD, &the_key, &signer, r->version, bytes, len);
 }
 
+static bool read_stored(struct daemon *d, struct mode_record *r, uint8_t b[MODE_RECORD_MAX],
+                        size_t *len)
+{
+    return !store_get(d->store, STORE_DOMAIN_MODE, &the_key, b, MODE_RECORD_MAX, len) &&
+           !mode_record_read(r, b, *len);
+}
+
 /* What this host has once accepted stays in force, even if its signer has lost the right. */
 void remote_mode_load(struct daemon *d)
 {
     uint8_t b[MODE_RECORD_MAX];
     struct mode_record r;
     size_t len;
-    if (store_get(d->store, STORE_DOMAIN_MODE, &the_key, b, sizeof b, &len) ||
-        mode_record_read(&r, b, len))
+    if (!read_stored(d, &r, b, &len))
         return;
 
     if (r.mode != DOMAIN_MODE_OWN)
@@ -69,9 +76,9 @@ void remote_mode_record(struct daemon *d, unsigned kind, const struct vi_id *key
                   r.mode == DOMAIN_MODE_OWN ? ": each host has its own" : "");
 }
 
-static int publish(struct daemon *d, enum domain_mode mode)
+static int publish(struct daemon *d, enum domain_mode mode, uint64_t version)
 {
-    struct mode_record r = {.mode = mode, .version = (uint64_t)vi_clock_wall()};
+    struct mode_record r = {.mode = mode, .version = version};
     uint8_t b[MODE_RECORD_MAX];
     if (r.version <= d->remote->mode_version)
         r.version = d->remote->mode_version + 1;
@@ -82,6 +89,21 @@ static int publish(struct daemon *d, enum domain_mode mode)
     if (!err)
         remote_mode_record(d, MODE_RECORD, &the_key);
     return err;
+}
+
+/* New hosts ignore a mode whose signer has lost the right. The version rises by only one, so that a
+ * later command still counts if this host has missed it. */
+void remote_mode_resign(struct daemon *d)
+{
+    uint8_t b[MODE_RECORD_MAX];
+    struct mode_record r;
+    size_t len;
+    if (!read_stored(d, &r, b, &len) || remote_may_operate(d, r.signer) ||
+        !remote_may_operate(d, d->me.ed_pk))
+        return;
+
+    if (publish(d, r.mode, r.version + 1))
+        vi_log(VI_LOG_WARN, "remote", "the domain's mode can't be signed again");
 }
 
 void remote_do_domain_mode(struct daemon *d, struct rpc_call *call)
@@ -99,7 +121,7 @@ void remote_do_domain_mode(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_EINVAL, "`%s` is not a mode: use `observe`, `auto` or `own`", word);
     else if (!remote_may_operate(d, d->me.ed_pk))
         rpc_error(call, VI_EAUTH, "%s", why);
-    else if ((err = publish(d, mode)) != 0)
+    else if ((err = publish(d, mode, (uint64_t)vi_clock_wall())) != 0)
         rpc_error(call, err, "the mode can't be published: %s", vi_strerror(err));
     else
         host_do_mode_get(d, call);

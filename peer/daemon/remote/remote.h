@@ -84,6 +84,7 @@ void remote_tunnel_cut(struct daemon *d, const struct vi_id *ticket);
 /* mode.c */
 void remote_do_domain_mode(struct daemon *d, struct rpc_call *call);
 void remote_mode_load(struct daemon *d);
+void remote_mode_resign(struct daemon *d);
 bool remote_mode_accept(struct daemon *d, const struct gossip_record *in);
 void remote_mode_record(struct daemon *d, unsigned kind, const struct vi_id *key);
 
