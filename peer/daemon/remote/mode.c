@@ -17,7 +17,6 @@ static const struct vi_id the_key;
 
 static void apply(struct daemon *d, const struct mode_record *r)
 {
-    d->remote->mode_version = r->version;
     host_domain_mode(d, r->mode == DOMAIN_MODE_OWN ? NULL : words[r->mode]);
 }
 
@@ -61,6 +60,14 @@ bool remote_mode_accept(struct daemon *d, const struct gossip_record *in)
            !strcmp(r.domain, d->me.cert.domain) && remote_may_operate(d, r.signer);
 }
 
+static bool is_signed_again(struct daemon *d, const struct mode_record *r)
+{
+    uint8_t b[MODE_RECORD_MAX];
+    struct mode_record was;
+    size_t len;
+    return read_stored(d, &was, b, &len) && r->mode == was.mode && r->version == was.version + 1;
+}
+
 void remote_mode_record(struct daemon *d, unsigned kind, const struct vi_id *key)
 {
     struct gossip_record g;
@@ -69,7 +76,13 @@ void remote_mode_record(struct daemon *d, unsigned kind, const struct vi_id *key
         mode_record_read(&r, g.bytes, g.len) || r.version <= d->remote->mode_version)
         return;
 
+    /* A mode that was only signed again doesn't undo a later `violin mode` on this host. */
+    bool is_news = !is_signed_again(d, &r);
     daemon_store_put(d, STORE_DOMAIN_MODE, &the_key, g.bytes, g.len);
+    d->remote->mode_version = r.version;
+    if (!is_news)
+        return;
+
     apply(d, &r);
     daemon_record(d, EVENT_OF_MODE, d->me.name, "mode is now %s, as %s has set it for the domain%s",
                   d->cfg.mode, net_member_name(d, &g.origin),
