@@ -71,7 +71,7 @@ const struct manual_section manual_after[] = {
      "Memory\tRun the agent violin-report, or Xen's guest tools. Only the guest knows how much "
      "memory it uses; without reports, violin never takes memory from it."},
     {"Exit status",
-     "0\tAll of the command's job is done.\n"
+     "0\tAll of the command's work is done.\n"
      "1\tIt was refused, or it failed. A line on standard error says why.\n"
      "2\tThe command line is wrong. Nothing was changed.\n"
      "3\tNo peer answers at the control socket.\n"
