@@ -385,7 +385,6 @@ static void free_all(struct daemon *d)
     free(d->news);
     free(d->load_log);
     free(d->surveys);
-    free(d->whynot);
     apart_free(d);
     envs_free(d);
     guests_free(d);

@@ -125,13 +125,11 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_HOME: return protect_home_answer(d, body, len, out);
     case CALL_PROOFS: return shared_proofs_answer(d, from, body, len, out);
     case CALL_WRITERS: return shared_writers_answer(d, from, body, len, out);
-    case CALL_WHYNOT: return answers_whynot_answer(d, from, body, len, out);
-    case CALL_NEWS: return answers_news_answer(d, body, len, out);
-    case CALL_DETAILS: return answers_details_answer(d, body, len, out);
     case CALL_USAGE: return usage_answer(d, from, body, len, out);
     case CALL_PROTECTION: return answers_protection_answer(d, from, body, len, out);
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
-    case CALL_REMOTE: return remote_answer_peer(d, methods, from, body, len, out);
+    case CALL_REMOTE:
+        return remote_answer_peer(d, methods, answers_for_members, from, body, len, out);
     case CALL_RECOVERY: return recovery_answer(d, from, body, len, out);
     case CALL_ROSTER: return remote_roster_answer(d, from, body, len, out);
     case CALL_REPLICA: return replicas_answer(d, from, body, len, out);

@@ -1,4 +1,4 @@
-/* What members tell each other for operators: a host in detail, why not there, draining, and their
+/* What members tell each other for operators: a host in detail, draining, and their
  * questions. The first byte says which. What is taken is within its bounds, and means the same when
  * it is written again. */
 #include <stdint.h>
@@ -7,7 +7,6 @@
 
 #include "peer/daemon/policy/drain_wire.h"
 #include "peer/daemon/places/host_wire.h"
-#include "peer/daemon/answers/whynot_wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -29,25 +28,6 @@ static void view(const uint8_t *data, size_t size)
         memcmp(a.guest, b.guest, a.n * sizeof all[0]) != 0 ||
         memcmp(&a.host, &b.host, sizeof a.host) != 0)
         abort();
-}
-
-static void whynot(const uint8_t *data, size_t size)
-{
-    static struct whynot_question q, q2;
-    static struct whynot_answer a, a2;
-    int len;
-    if (!decode_as(whynot_question, &q, data, size)) {
-        len = encode_as(whynot_question, &q, bytes, sizeof bytes);
-        if (len < 0 || decode_as(whynot_question, &q2, bytes, (size_t)len) || q.kb != q2.kb ||
-            q.len != q2.len)
-            abort();
-    }
-    if (!decode_as(whynot_answer, &a, data, size)) {
-        len = encode_as(whynot_answer, &a, bytes, sizeof bytes);
-        if (len < 0 || decode_as(whynot_answer, &a2, bytes, (size_t)len) || a.n != a2.n ||
-            strcmp(a.reason[0], a2.reason[0]) != 0)
-            abort();
-    }
 }
 
 static void drain(const uint8_t *data, size_t size)
@@ -84,8 +64,8 @@ static void amount(const uint8_t *data, size_t size)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static void (*const each[])(const uint8_t *data, size_t size) = {view, whynot, drain, amount};
+    static void (*const each[])(const uint8_t *data, size_t size) = {view, amount, drain};
     if (size)
-        each[data[0] % 4](data + 1, size - 1);
+        each[data[0] % 3](data + 1, size - 1);
     return 0;
 }

@@ -5,7 +5,7 @@
 #include "peer/base/err.h"
 #include "peer/common/failure/failure.h"
 #include "peer/daemon/net/call.h"
-#include "peer/daemon/remote/mode_record.h"
+#include "peer/daemon/remote/mode/mode_record.h"
 #include "peer/daemon/remote/roster_wire.h"
 #include "peer/daemon/remote/wire.h"
 

@@ -17,18 +17,15 @@ void answers_do_trace(struct daemon *d, struct rpc_call *call);
 /* domain_guests.c: all hosts with their guests */
 void answers_do_domain_guests(struct daemon *d, struct rpc_call *call);
 
-/* news_ask.c: the warnings of all hosts, and which guests migrate or did lately */
-void answers_do_domain_news(struct daemon *d, struct rpc_call *call);
-/* news.c: another host asks for those of this one (CALL_NEWS). Returns the answer's length, or an
- * error. */
-int answers_news_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
-/* Call this when no answers of other hosts can come any more. */
+/* for_members.c */
+extern const struct rpc_entry answers_for_members[];
 
-/* details/ask.c: the load of all hosts in the past day, and the details of their guests */
+/* news.c: the warnings of all hosts, and which guests migrate or did lately */
+#define NEWS_SINCE_MAX (7 * 86400)
+void answers_do_domain_news(struct daemon *d, struct rpc_call *call);
+
+/* details/details.c: the load of all hosts in the past day, and the details of their guests */
 void answers_do_domain_details(struct daemon *d, struct rpc_call *call);
-/* details/tell.c: another host asks for those of this one (CALL_DETAILS). Returns the answer's
- * length, or an error. */
-int answers_details_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 /* details/load_log.c: takes a sample of this host's load when one is due. */
 void answers_load_turn(struct daemon *d, vi_time now);
 
@@ -61,10 +58,6 @@ int answers_protection_answer(struct daemon *d, const struct vi_id *from, const 
 
 /* guest.c: explains a guest, an environment or a host. */
 void answers_do_explain(struct daemon *d, struct rpc_call *call);
-/* whynot.c: another host asks why this one would not take its guest (CALL_WHYNOT). Returns the
- * answer's length, an error, or CALL_LATER. */
-int answers_whynot_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
-                          size_t len, uint8_t *out);
 /* todo.c: what the policy would do, as commands. */
 void answers_do_todo(struct daemon *d, struct rpc_call *call);
 /* plan.c: what would happen if a guest grew, or a host were missing. */

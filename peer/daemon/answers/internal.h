@@ -5,6 +5,9 @@
 #include "peer/daemon/answers/answers.h"
 #include "peer/daemon/envs/named.h"
 
+/* for_members.c lists these. */
+rpc_method answers_do_host_news, answers_do_host_details, answers_do_host_takes;
+
 /* names.c */
 /* What a name can stand for, as a mask. */
 enum { DAEMON_IS_GUEST = 1, DAEMON_IS_ENV = 2, DAEMON_IS_HOST = 4 };

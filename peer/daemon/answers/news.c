@@ -1,21 +1,24 @@
-/* Tells other members this host's warnings, and which of its guests migrate, did lately or were
- * taken over (CALL_NEWS). */
+/* The method `domain.news`: each host's warnings, and which of its guests migrate, did lately or
+ * were taken over. */
 #include "peer/daemon/answers/internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/daemon/answers/news_wire.h"
 #include "peer/base/err.h"
+#include "peer/base/fields.h"
+#include "peer/daemon/remote/remote.h"
 
-#define PAST_MOST 256 /* migrations that are over; a host tells no older ones */
+#define PAST_MOST  256  /* migrations and failovers that are over; a host tells no older ones */
+#define PAST_BYTES 1280 /* of one, as a map */
 
-/* ---- this host's migrations that are over ---- */
+/* ---- what is over: the history is long, so its rows are read only once ---- */
 
 struct past {
-    vi_time wall; /* µs since 1970 */
-    struct news_item item;
+    vi_time wall;
+    bool is_takeover;
+    size_t len;
+    uint8_t map[PAST_BYTES];
 };
 
 struct news {
@@ -24,179 +27,178 @@ struct news {
     struct past past[PAST_MOST]; /* the latest first */
 };
 
-static void copy_word(char *out, size_t cap, const struct event *ev, const char *name)
+static double number_of(const struct event *ev, const char *name)
 {
-    const char *value = event_word_of(ev, name);
-    snprintf(out, cap, "%s", value ? value : "");
+    for (unsigned i = 0; i < ev->n_numbers; i++)
+        if (!strcmp(ev->numbers[i].name, name) && ev->numbers[i].value > 0)
+            return ev->numbers[i].value;
+    return 0;
 }
 
-/* The host that lost the guest has a record with the same words, if it has come back. */
-static bool read_takeover(struct past *p, const struct event *ev, const char *me)
+static void write_outcome(struct vi_writer *w, const struct event *ev)
 {
-    struct news_item *i = &p->item;
+    const char *cause = strstr(ev->text, ": "); /* a failure's sentence ends with it */
+
+    put_text(w, "kind", ev->kind);
+    put_uint(w, "memory_mib", (uint64_t)number_of(ev, "memory_mib"));
+    put_text_if_any(w, "environment", event_word_of(ev, "environment"));
+    if (strcmp(ev->kind, "failed"))
+        put_text_if_any(w, "why", event_word_of(ev, "why"));
+    else
+        put_text_if_any(w, "why", cause ? cause + 2 : ev->text);
+
+    if (number_of(ev, "bytes"))
+        put_uint(w, "bytes", (uint64_t)number_of(ev, "bytes"));
+    if (number_of(ev, "duration_s"))
+        put_number(w, "duration_s", number_of(ev, "duration_s"));
+    if (number_of(ev, "pause_s"))
+        put_number(w, "pause_s", number_of(ev, "pause_s"));
+}
+
+/* False: the event is neither the end of a migration nor a failover to this host. The host that
+ * lost a guest has a record with the same words, if it has come back. */
+static bool read_past(struct past *p, const struct event *ev, uint64_t seq, const char *me)
+{
     const char *from = event_word_of(ev, "from"), *to = event_word_of(ev, "to");
-    if (strcmp(ev->kind, "protect") != 0 || !from || !to || strcmp(to, me) != 0)
+    bool is_migration =
+        !strcmp(ev->kind, "moved") || !strcmp(ev->kind, "arrived") || !strcmp(ev->kind, "failed");
+    struct vi_writer w;
+
+    p->is_takeover = !strcmp(ev->kind, "protect") && from && to && !strcmp(to, me);
+    if (!p->is_takeover && !(is_migration && to))
         return false;
 
-    *p = (struct past){.item = {.kind = NEWS_ARRIVED, .taken_over = true}};
-    snprintf(i->guest, sizeof i->guest, "%s", ev->subject);
-    snprintf(i->from, sizeof i->from, "%s", from);
-    snprintf(i->to, sizeof i->to, "%s", to);
-    snprintf(i->text, sizeof i->text, "%s had fallen silent", from);
-    return true;
-}
-
-/* False: the event is not about the end of a migration. */
-static bool read_migration(struct past *p, const struct event *ev)
-{
-    struct news_item *i = &p->item;
-    bool failed = !strcmp(ev->kind, "failed");
-    if ((!failed && strcmp(ev->kind, "moved") != 0 && strcmp(ev->kind, "arrived") != 0) ||
-        !event_word_of(ev, "to"))
-        return false;
-    memset(p, 0, sizeof *p);
-    i->kind = failed ? NEWS_FAILED : ev->kind[0] == 'm' ? NEWS_MOVED : NEWS_ARRIVED;
-    snprintf(i->guest, sizeof i->guest, "%s", ev->subject);
-    copy_word(i->from, sizeof i->from, ev, "from");
-    copy_word(i->to, sizeof i->to, ev, "to");
-    copy_word(i->environment, sizeof i->environment, ev, "environment");
-    if (failed) { /* the sentence has the reason at its end */
-        const char *reason = strstr(ev->text, ": ");
-        snprintf(i->text, sizeof i->text, "%s", reason ? reason + 2 : ev->text);
-    } else
-        copy_word(i->text, sizeof i->text, ev, "why");
-    for (unsigned k = 0; k < ev->n_numbers; k++) {
-        const struct event_number *x = &ev->numbers[k];
-        if (!strcmp(x->name, "duration_s"))
-            i->duration_s = x->value;
-        else if (!strcmp(x->name, "pause_s"))
-            i->pause_s = x->value;
-        else if (!strcmp(x->name, "bytes") && x->value >= 0 && x->value < 1e18)
-            i->bytes = (uint64_t)x->value;
-        else if (!strcmp(x->name, "memory_mib") && x->value >= 0 && x->value < 1e12)
-            i->memory_mib = (uint64_t)x->value;
-    }
-    return true;
+    vi_writer_init(&w, p->map, sizeof p->map);
+    vi_open_map(&w);
+    put_text(&w, "guest", ev->subject);
+    put_text(&w, "from", from ? from : "");
+    put_text(&w, "to", to);
+    put_uint(&w, "seq", seq);
+    put_number(&w, "at", (double)p->wall / 1e6);
+    if (is_migration)
+        write_outcome(&w, ev);
+    vi_close(&w);
+    p->len = w.len;
+    return !w.err;
 }
 
 struct reading {
     const char *me; /* this host's name */
-    uint64_t until, newest;
-    unsigned n;
-    struct past *past; /* [PAST_MOST] */
+    uint64_t until;
+    struct news found;
 };
 
-static bool one_row(void *arg, uint64_t seq, vi_time wall, const void *record, size_t len)
+static bool read_row(void *arg, uint64_t seq, vi_time wall, const void *record, size_t len)
 {
     struct reading *r = arg;
-    struct past *p = &r->past[r->n];
+    struct past *p = &r->found.past[r->found.n];
     struct event ev;
     if (seq <= r->until || vi_clock_wall() - wall > NEWS_SINCE_MAX * VI_SEC)
         return false;
-    if (seq > r->newest)
-        r->newest = seq;
-    if (event_read(&ev, record, len) || !(read_migration(p, &ev) || read_takeover(p, &ev, r->me)))
-        return true;
+
+    r->found.newest = seq > r->found.newest ? seq : r->found.newest;
     p->wall = wall;
-    p->item.number = seq;
-    return ++r->n < PAST_MOST;
+    r->found.n += !event_read(&ev, record, len) && read_past(p, &ev, seq, r->me);
+    return r->found.n < PAST_MOST;
 }
 
-/* Reads only the rows that came since the last time. */
-static void read_history(struct daemon *d, struct news *s)
+static void read_new_rows(struct daemon *d, struct news *s)
 {
-    struct reading r = {.me = d->me.name, .until = s->newest, .newest = s->newest};
-    unsigned stay;
-    r.past = malloc(PAST_MOST * sizeof *r.past);
-    if (!r.past)
+    struct reading *r = malloc(sizeof *r);
+    if (!r)
         return;
-    if (store_history_back(d->store, one_row, &r))
+
+    r->me = d->me.name;
+    r->until = r->found.newest = s->newest;
+    r->found.n = 0;
+    if (store_history_back(d->store, read_row, r)) {
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-    else {
-        stay = s->n < PAST_MOST - r.n ? s->n : PAST_MOST - r.n;
-        memmove(s->past + r.n, s->past, stay * sizeof *s->past);
-        memcpy(s->past, r.past, r.n * sizeof *r.past);
-        s->n = r.n + stay;
-        s->newest = r.newest;
+    } else {
+        unsigned added = r->found.n, stay = s->n < PAST_MOST - added ? s->n : PAST_MOST - added;
+
+        memmove(s->past + added, s->past, stay * sizeof *s->past);
+        memcpy(s->past, r->found.past, added * sizeof *s->past);
+        s->n = added + stay;
+        s->newest = r->found.newest;
     }
-    free(r.past);
+    free(r);
 }
 
-/* ---- this host's answer ---- */
-
-/* Adds an item, unless the asker has it. False: the page is full. */
-static bool add(struct news_page *p, const struct news_question *q, const struct news_item *i)
+static void write_past(struct vi_writer *w, const struct news *s, vi_time since, bool takeovers)
 {
-    if (!news_is_behind(i, &q->at))
-        return true;
-    if (p->n == NEWS_PAGE) {
-        p->more = true;
-        return false;
-    }
-    p->item[p->n++] = *i;
-    return true;
+    put_array(w, takeovers ? "takeovers" : "past");
+    for (const struct past *p = s->past; p < s->past + s->n && p->wall >= since; p++)
+        if (p->is_takeover == takeovers)
+            vi_write_encoded(w, p->map, p->len);
+    vi_close(w);
 }
 
-static bool add_warnings(struct daemon *d, struct news_page *p, const struct news_question *q)
+/* ---- what is now ---- */
+
+static void write_migration(struct daemon *d, struct vi_writer *w, const struct handover_view *v)
 {
-    for (unsigned i = 0; i < WARNINGS; i++) {
-        struct news_item x = {.kind = NEWS_WARNING, .number = i};
-        snprintf(x.text, sizeof x.text, "%s", daemon_warning(d, i));
-        if (x.text[0] && !add(p, q, &x))
-            return false;
-    }
-    return true;
+    const struct env *e = envs_by_id(d, &v->guest->env);
+    bool is_source = v->role == HANDOVER_SOURCE;
+    uint64_t bytes = 0;
+    const char *why = handover_progress(d, &v->id, &bytes);
+
+    vi_open_map(w);
+    put_text(w, "guest", v->guest->name);
+    put_text(w, "from", is_source ? d->me.name : net_member_name(d, &v->peer));
+    put_text(w, "to", is_source ? net_member_name(d, &v->peer) : d->me.name);
+    put_uint(w, "memory_mib", v->guest->kb / 1024);
+    put_bool(w, "undecided", v->undecided);
+    put_text_if_any(w, "environment", e ? e->def.name : NULL);
+    put_text_if_any(w, "why", v->undecided && v->why[0] ? v->why : why);
+    if (bytes)
+        put_uint(w, "bytes", bytes);
+    vi_close(w);
 }
 
-static bool add_migrating(struct daemon *d, struct news_page *p, const struct news_question *q)
-{
-    struct handover_view v;
-    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
-        struct news_item x = {.kind = NEWS_MIGRATING, .number = pos, .undecided = v.undecided};
-        const struct env *e = envs_by_id(d, &v.guest->env);
-        bool source = v.role == HANDOVER_SOURCE;
-        const char *why = handover_progress(d, &v.id, &x.bytes);
-        if (v.over && !v.undecided)
-            continue;
-        snprintf(x.guest, sizeof x.guest, "%s", v.guest->name);
-        snprintf(source ? x.to : x.from, sizeof x.to, "%s", net_member_name(d, &v.peer));
-        snprintf(source ? x.from : x.to, sizeof x.to, "%s", d->me.name);
-        snprintf(x.environment, sizeof x.environment, "%s", e ? e->def.name : "");
-        snprintf(x.text, sizeof x.text, "%s", v.undecided && v.why[0] ? v.why : why);
-        x.ago_s = (double)(daemon_now() - v.since) / 1e6;
-        x.memory_mib = v.guest->kb / 1024;
-        if (!add(p, q, &x))
-            return false;
-    }
-    return true;
-}
-
-static void add_past(struct daemon *d, struct news_page *p, const struct news_question *q)
+void answers_do_host_news(struct daemon *d, struct rpc_call *call)
 {
     struct news *s = d->news ? d->news : (d->news = calloc(1, sizeof *s));
-    vi_time now = vi_clock_wall();
-    if (!s)
+    struct handover_view v;
+    uint64_t since_s = 0;
+    if (!rpc_param_uint(call, "since_s", NEWS_SINCE_MAX, &since_s))
         return;
-    if (q->at.kind < NEWS_MOVED) /* further pages need no new look */
-        read_history(d, s);
-    for (unsigned i = 0; i < s->n; i++) {
-        struct news_item *x = &s->past[i].item;
-        x->ago_s = (double)(now - s->past[i].wall) / 1e6;
-        if (x->ago_s > q->since_s || !add(p, q, x))
-            return;
+    if (!s || !host_recovered(d)) {
+        rpc_error(call, VI_EAGAIN, "the migrations of this host aren't known yet");
+        return;
     }
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_uint(w, "suggestions", answers_todo_count(d));
+    put_array(w, "warnings");
+    for (unsigned i = 0; i < WARNINGS; i++)
+        if (daemon_warning(d, i)[0])
+            vi_write_str(w, daemon_warning(d, i));
+    vi_close(w);
+
+    put_array(w, "migrations");
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
+        if (!v.over || v.undecided)
+            write_migration(d, w, &v);
+    vi_close(w);
+
+    vi_time since = vi_clock_wall() - (vi_time)since_s * VI_SEC;
+    read_new_rows(d, s);
+    write_past(w, s, since, false);
+    write_past(w, s, since, true);
+    put_flag(w, "more", s->n == PAST_MOST && s->past[PAST_MOST - 1].wall >= since);
+    rpc_end(call);
 }
 
-int answers_news_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
+void answers_do_domain_news(struct daemon *d, struct rpc_call *call)
 {
-    struct news_page p = {.n = 0};
-    struct news_question q;
-    if (decode_as(news_question, &q, body, len))
-        return VI_EPROTO;
-    if (!host_recovered(d))
-        return VI_EAGAIN; /* the handovers of its last run aren't known yet */
-    p.suggestions = answers_todo_count(d);
-    if (add_warnings(d, &p, &q) && add_migrating(d, &p, &q))
-        add_past(d, &p, &q);
-    return news_page_encode(&p, out, CALL_BODY_MAX);
+    uint64_t since_s = 86400;
+    uint8_t params[32];
+    struct vi_writer w;
+
+    if (!rpc_param_uint(call, "since_s", NEWS_SINCE_MAX, &since_s))
+        return;
+    vi_writer_init(&w, params, sizeof params);
+    vi_write_map(&w, 1);
+    put_uint(&w, "since_s", since_s);
+    remote_ask_everyone(d, call, rpc_find(answers_for_members, "host.news"), &w, NULL);
 }

@@ -1,156 +1,125 @@
 /* `violin explain GUEST --on HOST`: why a guest isn't on that host. This host says what keeps the
- * guest here, and asks the other one why it would not take it.
- *
- * The other host must ask its hypervisor first (about CPU features, images, and a MAC or UUID that
- * is taken). It answers CALL_LATER until then, and the question is repeated. */
+ * guest here, and asks the other one why it would not take it, with the method `host.takes`. */
 #include "peer/daemon/answers/internal.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "peer/daemon/answers/whynot_wire.h"
+#include "peer/base/amount.h"
 #include "peer/base/err.h"
-#include "peer/daemon/core/rpc_fields.h"
+#include "peer/base/fields.h"
 #include "peer/daemon/host/witness.h"
+#include "peer/daemon/remote/remote.h"
 
-#define MAKING_MOST 8            /* questions at a time; further ones are answered VI_EFULL */
-#define GOOD_FOR    (5 * VI_SEC) /* for so long an answer of the hypervisor is kept */
-#define GIVEN_UP    VI_MIN       /* after so long without one it is asked again */
+#define REASONS_MOST 6
+#define SUMMARY_MOST 64 /* bytes, by policy_summary_encode() */
 
 /* ---- the question of another host ---- */
 
-/* A question for which this host has asked its hypervisor. */
-struct whynot {
-    bool asked, answered;
-    struct vi_id from, guest;
-    vi_time at;
-    char why[WHYNOT_REASON]; /* "": the hypervisor could take the guest */
-};
-
-struct receiving {
+struct candidate {
     struct daemon *d;
-    struct vi_id from, guest;
+    struct rpc_call *call;
+    struct vi_id from;
+    struct policy_needs needs;
     struct hv_description description;
+
+    unsigned n; /* 0: this host would take the guest */
+    char reason[REASONS_MOST][POLICY_REASON];
+    bool takes_by_order; /* although it has a reason */
 };
 
-static struct whynot *place_for(struct daemon *d, const struct vi_id *from,
-                                const struct vi_id *guest)
+static void add_reason(struct candidate *c, const char *why)
 {
-    struct whynot *found = NULL;
-    vi_time now = daemon_now();
-    if (!d->whynot)
-        d->whynot = calloc(MAKING_MOST, sizeof *d->whynot);
-    for (unsigned i = 0; d->whynot && i < MAKING_MOST; i++) {
-        struct whynot *n = &d->whynot[i];
-        if (n->asked && now - n->at > (n->answered ? GOOD_FOR : GIVEN_UP))
-            n->asked = false;
-        if (n->asked && vi_id_equal(&n->from, from) && vi_id_equal(&n->guest, guest))
-            return n;
-        if (!n->asked && !found)
-            found = n;
-    }
-    return found;
+    if (c->n < REASONS_MOST)
+        snprintf(c->reason[c->n++], POLICY_REASON, "%.*s", POLICY_REASON - 1, why);
 }
 
-static void on_can_receive(void *arg, int err, const char *detail)
+static void tell_reasons(struct candidate *c)
 {
-    struct receiving *r = arg;
-    struct whynot *n = place_for(r->d, &r->from, &r->guest);
-    if (n && n->asked) {
-        n->answered = true;
-        n->at = daemon_now();
-        snprintf(n->why, sizeof n->why, "%s",
-                 !err                  ? ""
-                 : detail && detail[0] ? detail
-                                       : vi_strerror(err));
-    }
-    free(r);
+    struct vi_writer *w = rpc_begin_map(c->call);
+    uint8_t summary[SUMMARY_MOST];
+    int len = policy_summary_encode(policy_own_load(c->d->policy), summary, sizeof summary);
+
+    put_texts(w, "there", c->reason, c->n);
+    put_bool(w, "ordered", c->takes_by_order || !c->n);
+    put_bool(w, "observes", strcmp(c->d->cfg.mode, "auto") != 0);
+    put_bool(w, "paused", host_paused(c->d));
+    vi_write_str(w, "summary");
+    vi_write_bin(w, summary, len > 0 ? (size_t)len : 0);
+    rpc_end(c->call);
 }
 
-/* Returns false if the hypervisor can't be asked now. */
-static bool ask_hypervisor(struct daemon *d, struct whynot *n, const struct vi_id *from,
-                           const struct hv_description *desc)
+/* beyond: gets the reason that an operator's order overrides. */
+static void add_policys_reasons(struct candidate *c, char beyond[POLICY_REASON])
 {
-    struct receiving *r = calloc(1, sizeof *r);
-    if (!r)
-        return false;
-    *r = (struct receiving){.d = d, .from = *from, .guest = desc->uuid, .description = *desc};
-    *n = (struct whynot){.asked = true, .from = *from, .guest = desc->uuid, .at = daemon_now()};
-    if (!host_hypervisor(d)->ops->can_receive(host_hypervisor(d), &r->description, on_can_receive,
-                                              r))
-        return true;
-    n->asked = false;
-    free(r);
-    return false;
-}
-
-static void add(struct whynot_answer *a, const char *why)
-{
-    if (a->n < WHYNOT_REASONS)
-        snprintf(a->reason[a->n++], WHYNOT_REASON, "%.*s", WHYNOT_REASON - 1, why);
-}
-
-static void policy_says(struct daemon *d, const struct vi_id *from, const struct whynot_question *q,
-                        struct whynot_answer *a, char beyond[POLICY_REASON])
-{
-    struct policy_needs needs = {.kb = q->kb, .pct = q->pct};
-    char reasons[WHYNOT_REASONS][POLICY_REASON];
+    struct daemon *d = c->d;
+    char reasons[REASONS_MOST][POLICY_REASON];
     uint64_t kb;
     double pct;
-    unsigned n;
-    int len;
+
     (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
-    policy_promised_others(d->policy, daemon_now(), from, &kb, &pct);
-    n = policy_take_reasons(d->policy, &needs, kb, pct, host_arrivals(d), reasons, WHYNOT_REASONS);
+    policy_promised_others(d->policy, daemon_now(), &c->from, &kb, &pct);
+
+    unsigned n =
+        policy_take_reasons(d->policy, &c->needs, kb, pct, host_arrivals(d), reasons, REASONS_MOST);
     for (unsigned i = 0; i < n; i++)
-        add(a, reasons[i]);
+        add_reason(c, reasons[i]);
     if (n && host_dom0_has_all(d))
-        add(a, "its dom0 has nearly all memory: `violin doctor` there says how to set dom0_mem=");
+        add_reason(
+            c, "its dom0 has nearly all memory: `violin doctor` there says how to set dom0_mem=");
     if (n == 0)
-        (void)policy_take_beyond(d->policy, &needs, pct, beyond);
-    len = policy_summary_encode(policy_own_load(d->policy), a->summary, sizeof a->summary);
-    a->summary_len = len > 0 ? (size_t)len : 0;
+        (void)policy_take_beyond(d->policy, &c->needs, pct, beyond);
 }
 
-int answers_whynot_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
-                          size_t len, uint8_t *out)
+/* The hypervisor has judged CPU features, images, and a MAC or UUID that is taken. */
+static void on_can_receive(void *arg, int err, const char *detail)
 {
-    struct whynot_question q;
-    struct whynot_answer a = {.observes = strcmp(d->cfg.mode, "auto") != 0,
-                              .paused = host_paused(d)};
-    struct hv_description desc;
-    struct whynot *n;
+    struct candidate *c = arg;
+    const struct env *e = envs_by_id(c->d, &c->description.vifs[0].environment);
     char rule[POLICY_RULE_TEXT], beyond[POLICY_REASON] = "";
-    const struct env *e = NULL;
-    if (decode_as(whynot_question, &q, body, len) ||
-        hv_description_decode(&desc, q.description, q.len))
-        return VI_EPROTO;
-    if (host_witness_only(d)) {
-        add(&a, "it " HOST_WITNESS_ONLY);
-        return encode_as(whynot_answer, &a, out, CALL_BODY_MAX);
-    }
-    e = envs_by_id(d, &desc.vifs[0].environment);
+
     if (!e || !e->open)
-        add(&a, "its environment isn't known there");
-    if (!host_hypervisor_there(d) || !host_recovered(d)) {
-        add(&a, "its hypervisor can't be reached");
-        return encode_as(whynot_answer, &a, out, CALL_BODY_MAX);
-    }
-    n = place_for(d, from, &desc.uuid);
-    if (!n || (!n->asked && !ask_hypervisor(d, n, from, &desc)))
-        return VI_EFULL;
-    if (!n->answered)
-        return CALL_LATER;
-    policy_says(d, from, &q, &a, beyond);
-    if (e && places_rules_against(d, e, &desc.uuid, &d->me.id, rule))
-        add(&a, rule);
-    if (n->why[0] && e && e->open) /* else it only says again that the environment isn't known */
-        add(&a, n->why);
-    a.ordered = a.n == 0 && beyond[0];
+        add_reason(c, "its environment isn't known there");
+    add_policys_reasons(c, beyond);
+    if (e && places_rules_against(c->d, e, &c->description.uuid, &c->d->me.id, rule))
+        add_reason(c, rule);
+    if (err && e && e->open) /* else it only says again that the environment isn't known */
+        add_reason(c, detail && detail[0] ? detail : vi_strerror(err));
+
+    c->takes_by_order = !c->n && beyond[0];
     if (beyond[0])
-        add(&a, beyond);
-    return encode_as(whynot_answer, &a, out, CALL_BODY_MAX);
+        add_reason(c, beyond);
+    tell_reasons(c);
+}
+
+void answers_do_host_takes(struct daemon *d, struct rpc_call *call)
+{
+    struct vi_reader params = rpc_params(call), description = vi_field(params, "description");
+    struct hypervisor *h = host_hypervisor(d);
+    struct candidate *c = rpc_state(call, sizeof *c);
+    char from[VI_ID_TEXT];
+    size_t len = 0;
+    if (!c)
+        return;
+
+    const uint8_t *bytes = vi_read_bin(&description, HV_DESCRIPTION_MAX, &len);
+    *c = (struct candidate){.d = d, .call = call, .needs.pct = vi_field_number(params, "pct")};
+    if (!rpc_param_uint(call, "kb", UINT64_C(1) << 40, &c->needs.kb))
+        return;
+    if (description.err || hv_description_decode(&c->description, bytes, len) ||
+        vi_id_parse(&c->from, vi_field_text(params, "from", from, sizeof from))) {
+        rpc_error(call, VI_EINVAL, "the guest's description can't be read");
+        return;
+    }
+
+    if (host_witness_only(d))
+        add_reason(c, "it " HOST_WITNESS_ONLY);
+    else if (!host_hypervisor_there(d) || !host_recovered(d) ||
+             h->ops->can_receive(h, &c->description, on_can_receive, c))
+        add_reason(c, "its hypervisor can't be reached");
+    else
+        return;
+    tell_reasons(c);
 }
 
 /* ---- the question of a person ---- */
@@ -164,17 +133,54 @@ struct asking {
     struct places_fit fit;
 };
 
-static void answer(struct asking *q, const struct whynot_answer *a, const char *silent)
+static void write_rank(struct asking *q, struct vi_writer *w, struct vi_reader told)
+{
+    struct vi_reader summary = vi_field(told, "summary");
+    struct policy_load load;
+    size_t len = 0;
+    const uint8_t *bytes = vi_read_bin(&summary, SUMMARY_MOST, &len);
+    if (summary.err || policy_summary_decode(&load, bytes, len))
+        return;
+
+    double utilisation;
+    unsigned of, rank = policy_rank(q->d->policy, daemon_now(), &q->peer, &load, &q->needs,
+                                    &utilisation, &of);
+    put_number(w, "utilisation_there", utilisation);
+    put_uint(w, "rank", rank);
+    put_uint(w, "of", of);
+}
+
+static void write_there(struct asking *q, struct vi_writer *w, struct vi_reader told)
+{
+    struct vi_items reasons = vi_field_items(told, "there");
+    bool would_take = !reasons.left && !q->fit.err;
+    char why[POLICY_REASON];
+
+    put_array(w, "there");
+    while (vi_items_next(&reasons)) {
+        vi_read_cstr(&reasons.item, why, sizeof why);
+        vi_write_str(w, why);
+    }
+    if (q->fit.err)
+        vi_write_str(w, q->fit.why);
+    vi_close(w);
+
+    put_bool(w, "ordered", vi_field_flag(told, "ordered") && !q->fit.err);
+    put_bool(w, "observes", vi_field_flag(told, "observes"));
+    put_bool(w, "paused", vi_field_flag(told, "paused"));
+    if (would_take)
+        write_rank(q, w, told);
+}
+
+/* told: the result of `host.takes`, unless `silent` says why there is none. */
+static void answer_client(struct asking *q, struct vi_reader told, const char *silent)
 {
     struct daemon *d = q->d;
     const struct hv_guest *g = host_guest(d, &q->guest);
-    char here[WHYNOT_REASONS][POLICY_REASON];
-    unsigned n = policy_send_reasons(d->policy, daemon_now(), &q->guest, &q->peer, here,
-                                     WHYNOT_REASONS),
-             of, rank;
-    struct policy_load load;
-    double u;
-    bool ranked = a && a->n == 0 && !policy_summary_decode(&load, a->summary, a->summary_len);
+    char here[REASONS_MOST][POLICY_REASON];
+    unsigned n =
+        policy_send_reasons(d->policy, daemon_now(), &q->guest, &q->peer, here, REASONS_MOST);
+
     struct vi_writer *w = rpc_begin_map(q->call);
     put_text(w, "guest", g ? g->name : "?");
     put_text(w, "from", d->me.name);
@@ -186,89 +192,51 @@ static void answer(struct asking *q, const struct whynot_answer *a, const char *
         answers_write_pace(d, w, g, &q->peer);
     put_text_if_any(w, "silent", silent);
     put_text_if_any(w, "cost", q->fit.cost);
-    if (a) {
-        put_texts(w, "there", a->reason, a->n);
-        put_bool(w, "ordered", a->ordered || a->n == 0);
-        put_bool(w, "observes", a->observes);
-        put_bool(w, "paused", a->paused);
-    }
-    if (ranked) {
-        rank = policy_rank(d->policy, daemon_now(), &q->peer, &load, &q->needs, &u, &of);
-        put_number(w, "utilisation_there", u);
-        put_uint(w, "rank", rank);
-        put_uint(w, "of", of);
-    }
+    if (!silent)
+        write_there(q, w, told);
     rpc_end(q->call);
 }
 
-static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
+static void on_answered(void *arg, int err, const void *bytes, size_t len)
 {
     struct asking *q = arg;
-    struct whynot_answer a;
-    if (!err)
-        err = decode_as(whynot_answer, &a, body, len);
-    if (q->fit.err) {
-        if (err)
-            memset(&a, 0, sizeof a);
-        if (a.n == WHYNOT_REASONS)
-            a.n--;
-        add(&a, q->fit.why);
-        a.ordered = false;
-        err = 0;
-    }
-    answer(q, err ? NULL : &a, err ? vi_strerror(err) : NULL);
-}
+    const char *silent = err == VI_EUNSUPPORTED ? "it " CALL_UNKNOWN : vi_strerror(err);
+    struct vi_reader told;
 
-/* Disks that migrate are left out of a question that is too large with them. The other host doesn't
- * judge them before an offer anyway. */
-static int describe(struct asking *q, struct whynot_question *x, const char **why)
-{
-    struct hv_description d = q->description;
-    int n =
-        handover_offer_describe(q->d, &q->guest, &d, x->description, sizeof x->description, why);
-    if (n != VI_EFULL)
-        return n;
-
-    d.n_disks = 0;
-    for (unsigned i = 0; i < q->description.n_disks; i++)
-        if (q->description.disks[i].kind != HV_DISK_MOVABLE)
-            d.disks[d.n_disks++] = q->description.disks[i];
-    n = handover_offer_describe(q->d, &q->guest, &d, x->description, sizeof x->description, why);
-    if (n == VI_EFULL)
-        *why = "the guest has more settings than a question can hold; a migration takes them";
-    return n;
+    vi_reader_init(&told, bytes, err ? 0 : len);
+    answer_client(q, told, err && !q->fit.err ? silent : NULL);
 }
 
 /* Asks the other host. err: the guest couldn't be described, because of `why`. */
 static void ask(struct asking *q, int err, const char *why)
 {
-    const struct hv_description *desc = &q->description;
-    struct whynot_question x = {.kb = q->needs.kb, .pct = q->needs.pct};
-    uint8_t b[CALL_BODY_MAX];
-    int n = err;
+    uint8_t description[HV_DESCRIPTION_MAX], params[HV_DESCRIPTION_MAX + 128];
+    char silent[300];
+    struct vi_writer w;
+
     hv_options_drop_passwords(q->description.options); /* a question needs none */
-    if (!err)
-        n = describe(q, &x, &why);
-    if (n == VI_EUNSUPPORTED || (!err && n == VI_EFULL)) { /* only this host answers */
-        char silent[300];
+    int n = err ? err
+                : handover_offer_describe(q->d, &q->guest, &q->description, description,
+                                          sizeof description, &why);
+    if (n == VI_EUNSUPPORTED) { /* only this host answers */
         snprintf(silent, sizeof silent, "it can't be asked, because %s", why);
-        answer(q, NULL, silent);
+        answer_client(q, (struct vi_reader){0}, silent);
         return;
     }
-    if (n >= 0) {
-        x.len = (size_t)n;
-        if (x.kb < desc->target_kb)
-            x.kb = desc->target_kb;
-        n = encode_as(whynot_question, &x, b, sizeof b);
-        why = "its description is larger than a question can hold";
-    }
-    if (n >= 0) {
-        n = calls_ask(q->d->calls, daemon_now(), &q->peer, CALL_WHYNOT, b, (size_t)n, on_answered,
-                      q);
-        why = "too many questions to other hosts are under way; try again in a few seconds";
-    }
-    if (n < 0)
+    if (n < 0) {
         rpc_error(q->call, n, "%s", why);
+        return;
+    }
+
+    vi_writer_init(&w, params, sizeof params);
+    vi_write_map(&w, 4);
+    put_id(&w, "from", &q->d->me.id);
+    put_uint(&w, "kb", vi_greater(q->needs.kb, q->description.target_kb));
+    put_number(&w, "pct", q->needs.pct);
+    vi_write_str(&w, "description");
+    vi_write_bin(&w, description, (size_t)n);
+    remote_run(q->d, NULL, &q->peer, rpc_find(answers_for_members, "host.takes"), params, w.len,
+               on_answered, q);
 }
 
 /* Its CPU is judged here, so the other host needn't say anything about that. */

@@ -71,7 +71,6 @@ struct daemon {
     struct replicas *replicas;
     struct edits *edits;
     struct backups *backups;            /* backup/ */
-    struct whynot *whynot;              /* answers/ */
     struct news *news;                  /* answers/ */
     struct load_log *load_log;          /* answers/ */
     struct protection_surveys *surveys; /* answers/ */

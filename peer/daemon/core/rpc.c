@@ -105,12 +105,18 @@ static void send_error(struct client *c, uint32_t id, int code, const char *text
     rpc_send_error(c, id, &f);
 }
 
-const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len)
+static const struct rpc_entry *find_entry(const struct rpc_entry *table, const char *name,
+                                          size_t len)
 {
     for (const struct rpc_entry *e = table; e->name; e++)
         if (strlen(e->name) == len && !memcmp(e->name, name, len))
             return e;
     return NULL;
+}
+
+const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name)
+{
+    return find_entry(table, name, strlen(name));
 }
 
 static rpc_gate *the_gate, *the_check;
@@ -230,7 +236,7 @@ static bool find_params(struct client *c, const struct rpc_entry *e, uint32_t id
 void rpc_dispatch(struct client *c, const char *method, size_t mlen, uint32_t id,
                   struct vi_reader *params, const struct rpc_course *course)
 {
-    const struct rpc_entry *e = rpc_find(c->rpc->table, method, mlen);
+    const struct rpc_entry *e = find_entry(c->rpc->table, method, mlen);
     const struct vi_reader whole = *params;
     struct rpc_call *call;
     if (!e && c->rpc->guard) {

@@ -44,6 +44,7 @@ enum rpc_access {
     RPC_ENVS = 256,   /* this host needs the right to change environments */
     RPC_OTHERS = 512, /* this host needs `operate`, since it moves other hosts' guests */
     RPC_UNRECORDED = 128, /* it only reads, or is a step of a call that is audited */
+    RPC_GLANCE = 1024,    /* its caller does without a silent host, and doesn't wait long for it */
 
     RPC_READ = 0,
     RPC_OPERATE = RPC_CHANGES,
@@ -139,7 +140,7 @@ bool rpc_may_change(const struct rpc_call *call);
 void rpc_retry_next(struct rpc_call *call, vi_time span);
 
 /* NULL: the table has no such method. */
-const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len);
+const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name);
 /* Calls a method without a client. `done` gets the encoded result, or an error and the bytes of
  * vi_failure_pack(). */
 typedef void rpc_done(void *arg, int err, const void *bytes, size_t len);

@@ -30,7 +30,7 @@
 #define CALL_HELD_FOR_FOREIGNERS (8 << 20)
 
 /* The numbers are the protocol's. senders.c says who may ask, and peer/daemon/wiring.c who answers.
- */
+ * Other hosts may still ask 33, 40 and 43, so a new call must not take those. */
 enum call_method {
     CALL_LOAD = 1,         /* how loaded are you, and would this guest fit? (policy/) */
     CALL_DECLARE = 2,      /* told: I represent our domain (gossip/representative.h) */
@@ -56,14 +56,11 @@ enum call_method {
     CALL_DISK_LACKS = 27,  /* of which disks have you no old copy? (handover/old_copies.h) */
     CALL_DISK_COPY = 28,   /* have you a copy of that disk? (disks/copy_wire.h) */
     CALL_VIEW = 32,        /* describe your host in detail, by pages (places/host_wire.h) */
-    CALL_WHYNOT = 33,      /* why would you not take this guest? (answers/whynot_wire.h) */
     CALL_DRAIN = 34,       /* begin, end or describe your draining (policy/drain_wire.h) */
     CALL_CPU = 35,         /* what do guests get of your CPU? (places/cpus.c) */
     CALL_WHOSE = 36,       /* which of these guests have you? (places/whose.h) */
     CALL_OFFERS = 37,      /* which disks do you take? (handover/start.c) */
     CALL_GUEST_FILE = 38,  /* this guest's own file, by pages (guests/file_wire.h) */
-    CALL_NEWS = 40,        /* your warnings and migrations, by pages (answers/news_wire.h) */
-    CALL_DETAILS = 43,     /* your past load and your guests, by pages (answers/details/wire.h) */
     CALL_USAGE = 45,       /* what have environments used, by pages? (usage/wire.h) */
     CALL_RECIPE = 48,      /* what is this protected guest started from? (protect/recipe.h) */
     CALL_HOME = 49,        /* where does this disk want to be? (protect/prepare.c) */

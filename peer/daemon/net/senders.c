@@ -69,11 +69,8 @@ unsigned senders_of_call(unsigned method)
     case CALL_DISK_LACKS:
     case CALL_DISK_COPY:
     case CALL_VIEW:
-    case CALL_WHYNOT:
     case CALL_DRAIN:
     case CALL_WHOSE:
-    case CALL_NEWS:
-    case CALL_DETAILS:
     case CALL_RECIPE:
     case CALL_HOME:
     case CALL_PROTECTION:

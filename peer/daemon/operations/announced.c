@@ -59,10 +59,7 @@ void operations_announce(struct running *r, vi_time now)
     put_uint(&w, "over", r->op.over);
 
     all->n_announcing++;
-    struct rpc_call *call = rpc_call_new(on_announced, all);
-    if (call)
-        remote_forward(r->d, call, &host, rpc_find(all->methods, METHOD, strlen(METHOD)), params,
-                       w.len);
+    remote_run(r->d, NULL, &host, rpc_find(all->methods, METHOD), params, w.len, on_announced, all);
 }
 
 /* ---- where it acts ---- */

@@ -81,7 +81,7 @@ struct running *operations_add(struct daemon *d, unsigned most)
 void operations_call(struct running *r, const struct operation_call *c, rpc_done *done)
 {
     struct daemon *d = r->d;
-    const struct rpc_entry *e = rpc_find(d->operations->methods, c->method, strlen(c->method));
+    const struct rpc_entry *e = rpc_find(d->operations->methods, c->method);
     struct vi_id host = d->me.id;
     struct rpc_call *call;
     size_t len;
@@ -92,11 +92,8 @@ void operations_call(struct running *r, const struct operation_call *c, rpc_done
     if (c->host[0] && vi_id_parse(&host, c->host) && net_member_by_name(d, NULL, c->host, &host)) {
         if ((call = rpc_call_new(done, r)))
             rpc_error_for(call, VI_HOST_SILENT, VI_ETIMEDOUT, "%s doesn't answer", c->host);
-    } else if (vi_id_equal(&host, &d->me.id)) {
-        rpc_run_for(by, e, d, params, len, done, r);
-    } else if ((call = rpc_call_new(done, r))) {
-        rpc_attribute(call, d, by, e, (struct vi_reader){params, params + len, 0}, &host);
-        remote_forward(d, call, &host, e, params, len);
+    } else {
+        remote_run(d, by, &host, e, params, len, done, r);
     }
 }
 

@@ -190,8 +190,7 @@ void operations_do_start(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_EINVAL, "`%s` begins no operation: call it directly", method);
         return;
     }
-    if (rpc_find(d->operations->methods, method, strlen(method))->access & RPC_CHANGES &&
-        !rpc_may_change(call)) {
+    if (rpc_find(d->operations->methods, method)->access & RPC_CHANGES && !rpc_may_change(call)) {
         rpc_error(call, VI_EAUTH, "only root may do that");
         return;
     }
@@ -313,8 +312,8 @@ static struct running *find_meant(struct daemon *d, struct rpc_call *call, const
         return r;
     for (size_t pos = 0; !own && gossip_member_next(d->gossip, &pos, &m);)
         if (has_issued(&m.id, id)) {
-            remote_forward(d, call, &m.id, rpc_find(d->operations->methods, method, strlen(method)),
-                           params.p, (size_t)(params.end - params.p));
+            remote_forward(d, call, &m.id, rpc_find(d->operations->methods, method), params.p,
+                           (size_t)(params.end - params.p));
             return NULL;
         }
     rpc_error(

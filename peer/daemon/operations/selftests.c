@@ -195,18 +195,14 @@ static void do_chore(struct daemon *d, struct selftest_lease *t, unsigned host)
 {
     struct sweep *s = &t->sweep[host];
     const struct chore *c = &chores[s->chore];
-    const struct rpc_entry *e = rpc_find(d->operations->methods, c->method, strlen(c->method));
+    const struct rpc_entry *e = rpc_find(d->operations->methods, c->method);
     uint8_t params[2 * DAEMON_NAME];
-    struct rpc_call *call;
     struct vi_writer w;
 
     vi_writer_init(&w, params, sizeof params);
     write_params(&w, c, &t->is);
     s->calling = true;
-    if (host == 0)
-        rpc_run(e, d, params, w.len, on_answer, s);
-    else if ((call = rpc_call_new(on_answer, s)))
-        remote_forward(d, call, &t->is.host[host], e, params, w.len);
+    remote_run(d, NULL, host ? &t->is.host[host] : &d->me.id, e, params, w.len, on_answer, s);
 }
 
 static bool is_clean(const struct daemon *d, const struct selftest_lease *t, unsigned host)

@@ -52,7 +52,7 @@ void owners_turn(struct daemon *d, vi_time now)
 
 const struct rpc_entry *owners_method(const struct daemon *d, const char *name)
 {
-    return rpc_find(d->owners->methods, name, strlen(name));
+    return rpc_find(d->owners->methods, name);
 }
 
 const char *owners_env_name(struct daemon *d, const struct env *e, char out[ENV_BRIDGE_MAX])

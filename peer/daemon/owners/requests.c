@@ -190,16 +190,8 @@ void owner_find_guest(struct owner_request *q, void (*found)(struct owner_reques
 void owner_call_host(struct owner_request *q, const char *method, const uint8_t *params, size_t len,
                      rpc_done *done)
 {
-    const struct rpc_entry *m = owners_method(q->d, method);
-    const struct rpc_caller *by = rpc_caller(q->call);
-    struct rpc_call *call;
-
-    if (vi_id_equal(&q->host, &q->d->me.id)) {
-        rpc_run_for(by, m, q->d, params, len, done, q);
-    } else if ((call = rpc_call_new(done, q))) {
-        rpc_attribute(call, q->d, by, m, (struct vi_reader){params, params + len, 0}, &q->host);
-        remote_forward(q->d, call, &q->host, m, params, len);
-    }
+    remote_run(q->d, rpc_caller(q->call), &q->host, owners_method(q->d, method), params, len, done,
+               q);
 }
 
 /* ---- operations ---- */

@@ -241,7 +241,7 @@ static void on_asked(void *adoptee, int err, const void *bytes, size_t len)
 
 static void ask(struct daemon *d, struct adoptee *a, const char *method)
 {
-    const struct rpc_entry *e = rpc_find(d->recovery->methods, method, strlen(method));
+    const struct rpc_entry *e = rpc_find(d->recovery->methods, method);
     uint8_t params[2 * VI_UUID_TEXT];
     struct vi_writer w;
 

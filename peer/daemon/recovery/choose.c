@@ -177,14 +177,9 @@ static void tell_next(struct choosing *o)
         put_text(&w, "domain", o->domain);
     }
 
-    const struct rpc_entry *e = rpc_find(o->d->recovery->methods, METHOD, strlen(METHOD));
-    const struct rpc_caller *by = rpc_caller(o->call);
+    const struct rpc_entry *e = rpc_find(o->d->recovery->methods, METHOD);
     const struct vi_id host = o->untold.id[--o->untold.n];
-    struct rpc_call *call = rpc_call_new(on_told, o);
-    if (call && by)
-        rpc_attribute(call, o->d, by, e, (struct vi_reader){params, params + w.len, 0}, &host);
-    if (call)
-        remote_forward(o->d, call, &host, e, params, w.len);
+    remote_run(o->d, rpc_caller(o->call), &host, e, params, w.len, on_told, o);
 }
 
 static void find_hosts(struct choosing *o, const struct env *e)

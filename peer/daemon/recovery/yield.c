@@ -96,8 +96,7 @@ static void on_stopped(void *arg, int err, const void *bytes, size_t len)
 
 static void stop(struct yielding *y, bool force)
 {
-    const struct rpc_entry *e =
-        rpc_find(y->d->recovery->methods, "guest.stop", strlen("guest.stop"));
+    const struct rpc_entry *e = rpc_find(y->d->recovery->methods, "guest.stop");
     uint8_t params[2 * VI_UUID_TEXT];
     struct vi_writer w;
 

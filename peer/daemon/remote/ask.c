@@ -26,7 +26,8 @@ struct remote_call {
     struct rpc_call *call;
     struct vi_id host;
     bool changes;
-    bool has_begun; /* there, so further questions need not carry the call */
+    bool is_patient; /* with a host that is silent for some seconds */
+    bool has_begun;  /* there, so further questions need not carry the call */
     unsigned restarts;
     struct remote_question q;
     vi_time due; /* VI_NEVER: a question is under way */
@@ -158,12 +159,13 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
     struct remote_call *r = arg;
     struct remote_answer a;
     r->due = daemon_now();
-    if (err == VI_ETIMEDOUT && r->due - r->heard < SILENCE_MOST)
+    if (err == VI_ETIMEDOUT && r->is_patient && r->due - r->heard < SILENCE_MOST)
         return;
 
     /* A host refuses those that it hasn't heard of yet, as just after its start. */
     bool may_hear_soon = net_is_listed(r->d, &r->host) || abroad_has_host(r->d, NULL, &r->host);
-    if (err == VI_EREFUSED && may_hear_soon && r->due - r->heard < SILENCE_MOST - WAIT_MOST) {
+    if (err == VI_EREFUSED && may_hear_soon && r->is_patient &&
+        r->due - r->heard < SILENCE_MOST - WAIT_MOST) {
         r->due += WAIT_MOST;
         return;
     }
@@ -260,6 +262,7 @@ void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
                               .call = call,
                               .host = *host,
                               .changes = e->access & RPC_CHANGES && !only_checks(e, params, len),
+                              .is_patient = !(e->access & RPC_GLANCE),
                               .heard = daemon_now()};
     vi_rng_id(&d->rng, &r->q.id);
     snprintf(r->q.method, sizeof r->q.method, "%s", e->name);
@@ -269,6 +272,20 @@ void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
     d->remote->n_calls++;
     if (e->method == images_do_image_fetch)
         permit_fetch(d, host, params, len);
+}
+
+void remote_run(struct daemon *d, const struct rpc_caller *by, const struct vi_id *host,
+                const struct rpc_entry *e, const uint8_t *params, size_t len, rpc_done *done,
+                void *arg)
+{
+    struct rpc_call *call;
+
+    if (vi_id_equal(host, &d->me.id)) {
+        rpc_run_for(by, e, d, params, len, done, arg);
+    } else if ((call = rpc_call_new(done, arg))) {
+        rpc_attribute(call, d, by, e, (struct vi_reader){params, params + len, 0}, host);
+        remote_forward(d, call, host, e, params, len);
+    }
 }
 
 int remote_host_by_name(struct daemon *d, struct rpc_call *call, const char *name, struct vi_id *id)

@@ -19,7 +19,7 @@ struct left_disk {
 struct remote {
     struct vi_id run; /* of this process */
     LIST_HEAD(, remote_call) calls;
-    unsigned n_calls;
+    unsigned n_calls, n_rounds;
     TAILQ_HEAD(, rpc_request) followed;
     bool has_news_to_follow;
     LIST_HEAD(, tunnel) tunnels;

@@ -78,14 +78,9 @@ static rpc_done on_begun;
 
 static void ask(struct recall *c, const struct vi_id *host)
 {
-    struct rpc_call *call = rpc_call_new(on_begun, c);
-    if (!call)
-        return;
-
     c->host = *host;
-    rpc_attribute(call, c->d, rpc_caller(c->call), &remote_recall_methods[c->off],
-                  (struct vi_reader){c->params, c->params + c->len, 0}, host);
-    remote_forward(c->d, call, host, &remote_recall_methods[c->off], c->params, c->len);
+    remote_run(c->d, rpc_caller(c->call), host, &remote_recall_methods[c->off], c->params, c->len,
+               on_begun, c);
 }
 
 static void on_begun(void *arg, int err, const void *bytes, size_t len)

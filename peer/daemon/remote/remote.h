@@ -20,11 +20,22 @@ vi_time remote_deadline(const struct daemon *d);
 void remote_do_use(struct daemon *d, struct rpc_call *call);
 /* Has that member answer one call, or a host of another domain: see federation/visitors.h. */
 rpc_forward remote_forward;
+/* As rpc_run_for(), on any host, which may be this one. */
+void remote_run(struct daemon *d, const struct rpc_caller *by, const struct vi_id *host,
+                const struct rpc_entry *e, const uint8_t *params, size_t len, rpc_done *done,
+                void *arg);
+
+/* everyone.c: has this host and all living members run a method that only reads. Answers the call
+ * with the fields of `head`, which may be NULL, and with `hosts`, `silent` and `unasked`. Each of
+ * `hosts` has `host`, `id` and the fields of its result. */
+void remote_ask_everyone(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e,
+                         const struct vi_writer *params, void (*head)(struct vi_writer *w));
 
 /* serve.c */
 bool remote_member_operates(const struct daemon *d, const struct vi_id *member);
-/* CALL_REMOTE */
-int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
+/* CALL_REMOTE. `for_members` has the methods that no client calls. */
+int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
+                       const struct rpc_entry *for_members, const struct vi_id *from,
                        const uint8_t *body, size_t len, uint8_t *out);
 
 /* roster_tell.c: CALL_ROSTER */

@@ -87,21 +87,18 @@ static int refuse(struct daemon *d, const struct vi_id *from, const struct remot
 }
 
 /* Judges a call that comes for the first time, begins it, and answers how far it is. */
-static int begin_call(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
+static int begin_call(struct daemon *d, const struct rpc_entry *e, const struct vi_id *from,
                       struct remote_question *q, struct remote_answer *a, uint8_t *out)
 {
-    const struct rpc_entry *e = rpc_find(table, q->method, strlen(q->method));
     const struct rpc_caller by = caller_of(d, from, q);
     uint8_t narrowed[REMOTE_NARROWED];
     struct vi_failure f = {0};
     struct outcome *o = NULL;
 
-    if (!net_is_member(d, from)) {
+    if (!net_is_member(d, from))
         f.code = remote_narrow(d, from, q, narrowed, f.sentence, sizeof f.sentence);
-        if (f.code == CALL_LATER)
-            return CALL_LATER;
-        e = e ? e : rpc_find(remote_recall_methods, q->method, strlen(q->method));
-    }
+    if (f.code == CALL_LATER)
+        return CALL_LATER;
     if (!f.code)
         f.code = judge(d, from, e, q, f.sentence, sizeof f.sentence);
     if (!f.code && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id,
@@ -122,7 +119,8 @@ static int begin_call(struct daemon *d, const struct rpc_entry *table, const str
     return encode_piece(o, q, a, out);
 }
 
-int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
+int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
+                       const struct rpc_entry *for_members, const struct vi_id *from,
                        const uint8_t *body, size_t len, uint8_t *out)
 {
     struct remote_answer a = {.run = d->remote->run, .audits = true, .takes_long = true};
@@ -137,8 +135,12 @@ int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const st
         is_this_run ? outcome_find(&d->remote->outcomes, daemon_now(), from, &q.id) : NULL;
     if (o)
         return encode_piece(o, &q, &a, out);
-    if (is_this_run && q.method[0])
-        return begin_call(d, table, from, &q, &a, out);
+    if (is_this_run && q.method[0]) {
+        const struct rpc_entry *e = rpc_find(table, q.method);
+        if (!e)
+            e = rpc_find(net_is_member(d, from) ? for_members : remote_recall_methods, q.method);
+        return begin_call(d, e, from, &q, &a, out);
+    }
 
     a.state = is_this_run ? REMOTE_FORGOTTEN : REMOTE_OTHER_RUN;
     return encode_as(remote_answer, &a, out, CALL_BODY_MAX);

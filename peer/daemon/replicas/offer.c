@@ -164,7 +164,7 @@ static void give_devices(struct replica_offer *o)
             on_rebound(o, VI_EIO, "its host's agent can't be reached");
         return;
     }
-    call_method(o, rpc_find(o->d->replicas->methods, FILE_METHOD, strlen(FILE_METHOD)), on_file);
+    call_method(o, rpc_find(o->d->replicas->methods, FILE_METHOD), on_file);
 }
 
 static void on_rebound(void *offer, int err, const char *detail)

@@ -389,16 +389,12 @@ static void ask(struct order_host *h, enum snap_step step)
     const char *method = write_params(&w, h, step);
     vi_close(&w);
 
-    const struct rpc_entry *e = rpc_find(d->snapshots->methods, method, strlen(method));
-    if (!d->stopping && vi_id_equal(&h->id, &d->me.id)) {
-        rpc_run(e, d, params, w.len, on_answer, h);
-    } else if ((call = rpc_call_new(on_answer, h)) && d->stopping) {
+    const struct rpc_entry *e = rpc_find(d->snapshots->methods, method);
+    if (!d->stopping)
+        remote_run(d, vi_id_equal(&h->id, &d->me.id) ? NULL : by, &h->id, e, params, w.len,
+                   on_answer, h);
+    else if ((call = rpc_call_new(on_answer, h)))
         rpc_error(call, VI_ECANCELED, "the peer is stopping");
-    } else if (call) {
-        if (by)
-            rpc_attribute(call, d, by, e, (struct vi_reader){params, params + w.len, 0}, &h->id);
-        remote_forward(d, call, &h->id, e, params, w.len);
-    }
 }
 
 /* An answer may come from inside ask(). */

@@ -217,8 +217,7 @@ void machine_command(struct machine *m, struct rpc_answer *a, const char *method
         return;
     }
     m->all->here = m;
-    rpc_run(rpc_find(m->p->methods, method, strlen(method)), m->p->methods_arg, params, len,
-            answered, a);
+    rpc_run(rpc_find(m->p->methods, method), m->p->methods_arg, params, len, answered, a);
     m->all->here = here;
     machine_wake(m);
 }

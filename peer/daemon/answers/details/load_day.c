@@ -6,7 +6,7 @@
 #include "peer/base/err.h"
 
 /* clang-format off */
-const struct codec load_step_codec = CODEC(load_step, CODEC_UNBOUNDED, F_TUPLE(
+static const struct codec load_step_codec = CODEC(load_step, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(load_step, number),
     F_CLAMPED(load_step, samples, UINT16_MAX),
     F_ROUNDED(load_step, cpu_wanted_pct, 1, UINT32_MAX),

@@ -24,7 +24,6 @@ struct load_day {
  * ones, which a clock that was set back leaves behind. */
 void load_day_add(struct load_day *day, const struct load_step *sample);
 
-extern const struct codec load_step_codec;
 /* For the store. Returns the length. */
 size_t load_day_encode(const struct load_day *day, uint8_t out[LOAD_DAY_BYTES]);
 /* Returns 0, or an error and an empty day. */

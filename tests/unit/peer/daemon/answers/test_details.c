@@ -1,7 +1,7 @@
-/* A host's load of the past day, and how it tells that and its guests' details to another. */
+/* A host's load of the past day. */
 #include <string.h>
 
-#include "peer/daemon/answers/details/wire.h"
+#include "peer/daemon/answers/details/load_day.h"
 #include "peer/base/rng.h"
 #include "peer/daemon/net/call.h"
 #include "tests/unit/unit.h"
@@ -58,65 +58,9 @@ static void test_any_clock(void **unused)
     assert_true(load_day_decode(&back, b, load_day_encode(&day, b)) < 0 && !back.n);
 }
 
-static void make_up(struct details_guest *g, struct vi_rng *rng)
-{
-    vi_rng_id(rng, &g->uuid);
-    g->vcpus = vi_rng_below(rng, 128);
-    if ((g->started_here = vi_rng_below(rng, 2)))
-        g->uptime_s = vi_rng_below(rng, UINT32_MAX);
-    if ((g->measured = vi_rng_below(rng, 2)))
-        g->cpu_used_pct = vi_rng_below(rng, 12800);
-    if ((g->reports = vi_rng_below(rng, 2)))
-        g->used_kb = vi_rng_u64(rng) >> 20;
-    if ((g->tells_holds = vi_rng_below(rng, 2))) {
-        g->holds = vi_rng_below(rng, UINT32_MAX);
-        g->held_ms = vi_rng_u64(rng) >> 11;
-    }
-    g->disks_kb = vi_rng_u64(rng) >> 20;
-    g->n_macs = vi_rng_below(rng, DETAILS_MACS + 1);
-    g->n_addresses = vi_rng_below(rng, DETAILS_ADDRESSES + 1);
-    vi_rng_bytes(rng, g->mac, g->n_macs * sizeof *g->mac);
-    vi_rng_bytes(rng, g->address, g->n_addresses * sizeof *g->address);
-}
-
-/* A page has the guests that fit, unchanged, and the next one begins behind them. */
-static void test_guests(void **unused)
-{
-    struct details_page p, back;
-    uint8_t b[CALL_BODY_MAX];
-    struct vi_rng rng;
-    (void)unused;
-    vi_rng_seed(&rng, 31);
-    for (unsigned round = 0; round < 300; round++) {
-        int len;
-        memset(&p, 0, sizeof p);
-        p.n_guests = 1 + vi_rng_below(&rng, DETAILS_GUESTS);
-        for (unsigned i = 0; i < p.n_guests; i++)
-            make_up(&p.guest[i], &rng);
-        len = details_page_encode(&p, 200, b, sizeof b);
-        assert_in_range(len, 1, sizeof b);
-        assert_int_equal(decode_as(details_page, &back, b, (size_t)len), 0);
-        assert_in_range(back.n_guests, 1, p.n_guests);
-        assert_int_equal(back.next, back.n_guests < p.n_guests ? 200 + back.n_guests : 0);
-        assert_memory_equal(back.guest, p.guest, back.n_guests * sizeof *p.guest);
-        assert_true(decode_as(details_page, &back, b, vi_rng_below(&rng, (uint32_t)len)) < 0);
-    }
-}
-
-static void test_largest_steps_fit(void **unused)
-{
-    struct details_page p = {.next = LOAD_STEPS, .n_steps = DETAILS_STEPS};
-    uint8_t b[CALL_BODY_MAX];
-    (void)unused;
-    for (unsigned i = 0; i < p.n_steps; i++)
-        p.step[i] = (struct load_step){UINT32_MAX, UINT32_MAX, 4e9, 4e9, 4e9, 4e9};
-    assert_true(details_page_encode(&p, 0, b, sizeof b) > 0);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_means), cmocka_unit_test(test_any_clock),
-        cmocka_unit_test(test_guests), cmocka_unit_test(test_largest_steps_fit)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_means),
+                                       cmocka_unit_test(test_any_clock)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* What members tell each other for operators: hosts in detail, why not there, draining; amounts as
+/* What members tell each other for operators: hosts in detail, draining; amounts as
  * people write them. */
 #include <stdio.h>
 #include <string.h>
@@ -6,7 +6,6 @@
 #include "peer/base/err.h"
 #include "peer/daemon/policy/drain_wire.h"
 #include "peer/daemon/places/host_wire.h"
-#include "peer/daemon/answers/whynot_wire.h"
 #include "tests/unit/unit.h"
 
 #define BODY 1000
@@ -169,42 +168,6 @@ static void test_amounts(void **unused)
         amounts(none[i], 512, false, -1);
 }
 
-static int decode_whynot_question(const uint8_t *b, size_t len)
-{
-    static struct whynot_question q;
-    return decode_as(whynot_question, &q, b, len);
-}
-
-static int decode_whynot(const uint8_t *b, size_t len)
-{
-    struct whynot_answer a;
-    return decode_as(whynot_answer, &a, b, len);
-}
-
-static void test_whynot(void **unused)
-{
-    static struct whynot_question q = {.kb = 262144, .pct = 12.5, .len = WHYNOT_DESCRIPTION}, back;
-    struct whynot_answer a = {.observes = true,
-                              .ordered = true,
-                              .n = WHYNOT_REASONS,
-                              .summary_len = WHYNOT_SUMMARY},
-                         b2;
-    uint8_t b[BODY + 1];
-    int len = encode_as(whynot_question, &q, b, BODY);
-    (void)unused;
-    assert_in_range(len, 1, BODY); /* the longest description fits */
-    assert_int_equal(decode_as(whynot_question, &back, b, (size_t)len), 0);
-    assert_memory_equal(&q, &back, sizeof q);
-    REFUSES_CUT(decode_whynot_question, b, len);
-    for (unsigned i = 0; i < a.n; i++)
-        memset(a.reason[i], 'r', WHYNOT_REASON - 1);
-    len = encode_as(whynot_answer, &a, b, BODY);
-    assert_in_range(len, 1, BODY); /* and so do the longest reasons */
-    assert_int_equal(decode_as(whynot_answer, &b2, b, (size_t)len), 0);
-    assert_memory_equal(&a, &b2, sizeof a);
-    REFUSES_CUT(decode_whynot, b, len);
-}
-
 static int decode_order(const uint8_t *b, size_t len)
 {
     struct drainword_order o;
@@ -260,8 +223,8 @@ static void test_drain(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_view),     cmocka_unit_test(test_view_absurd),
+        cmocka_unit_test(test_view), cmocka_unit_test(test_view_absurd),
         cmocka_unit_test(test_question), cmocka_unit_test(test_amounts),
-        cmocka_unit_test(test_whynot),   cmocka_unit_test(test_drain)};
+        cmocka_unit_test(test_drain)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -108,7 +108,7 @@ static void release(void *state)
     seen.released++;
 }
 
-static const struct gather_kind kind = {CALL_NEWS, AT_ONCE, 2, 8, question, answer, done, release};
+static const struct gather_kind kind = {CALL_VIEW, AT_ONCE, 2, 8, question, answer, done, release};
 
 static int set_up(void **state)
 {

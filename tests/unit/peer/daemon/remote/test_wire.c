@@ -7,7 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/net/call.h"
-#include "peer/daemon/remote/mode_record.h"
+#include "peer/daemon/remote/mode/mode_record.h"
 #include "peer/daemon/remote/outcomes.h"
 #include "peer/daemon/remote/wire.h"
 #include "tests/unit/unit.h"

@@ -1,5 +1,5 @@
 /* See mode_record.h. */
-#include "peer/daemon/remote/mode_record.h"
+#include "peer/daemon/remote/mode/mode_record.h"
 
 #include <sodium.h>
 

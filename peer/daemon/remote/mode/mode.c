@@ -9,7 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/daemon/core/rpc_fields.h"
-#include "peer/daemon/remote/mode_record.h"
+#include "peer/daemon/remote/mode/mode_record.h"
 
 static const char *const words[] = {
     [DOMAIN_MODE_OWN] = "own", [DOMAIN_MODE_OBSERVE] = "observe", [DOMAIN_MODE_AUTO] = "auto"};
