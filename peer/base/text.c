@@ -136,3 +136,13 @@ bool vi_text_code(char *out, size_t cap, const char *text, const char *prefix)
     out[n] = '\0';
     return !*p;
 }
+
+bool vi_text_has_word(const char *list, const char *word, char separator)
+{
+    size_t len = strlen(word);
+
+    for (const char *at = list; len && (at = strstr(at, word)); at++)
+        if ((at == list || at[-1] == separator) && (!at[len] || at[len] == separator))
+            return true;
+    return false;
+}

@@ -30,4 +30,7 @@ bool vi_text_item(char *out, size_t cap, const char *between, const char *fmt, .
  * False: there is no such prefix, or the code and 2 bytes more don't fit. */
 bool vi_text_code(char *out, size_t cap, const char *text, const char *prefix);
 
+/* Is the word one of the list's, which have the separator between them? */
+bool vi_text_has_word(const char *list, const char *word, char separator);
+
 #endif

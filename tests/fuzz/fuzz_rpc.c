@@ -10,6 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "peer/daemon/core/rpc_takes.h"
 #include "peer/daemon/core/rpc.h"
 #include "peer/daemon/core/rpc_fields.h"
 
@@ -27,7 +28,7 @@ static void do_echo(struct daemon *d, struct rpc_call *call)
 {
     char text[64];
     (void)d;
-    if (!rpc_param_text(call, "text", true, text, sizeof text))
+    if (!rpc_copy_text(call, "text", text, sizeof text))
         return;
     struct vi_writer *w = rpc_begin(call);
     vi_write_str(w, text);
@@ -54,10 +55,11 @@ static void do_wait(struct daemon *d, struct rpc_call *call)
         waiting[n_waiting++] = call;
 }
 
-static const struct rpc_entry table[] = {{"echo", do_echo, RPC_READ, ""},
-                                         {"follow", do_follow, RPC_READ, ""},
-                                         {"wait", do_wait, RPC_ROOT, ""},
-                                         {.name = NULL}};
+static const struct rpc_entry table[] = {
+    {"echo", do_echo, RPC_READ, TAKES(LONG_NEEDED("text"), NAME("name"), FLAG("on"))},
+    {"follow", do_follow, RPC_READ, NULL},
+    {"wait", do_wait, RPC_ROOT, NULL},
+    {.name = NULL}};
 
 static void clean(void)
 {

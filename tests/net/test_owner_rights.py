@@ -74,7 +74,7 @@ def methods():
     assert len(rows) == text.count("_do_") > 100
     further = [(name, "no client's", takes) for file in ("owners/socket.c", "remote/recall.c")
                for name, _, takes in rows_of(read(os.path.join(ROOT, "peer/daemon", file)))]
-    found = {name: (rights, re.findall(r"\w+", takes)) for name, rights, takes in further + rows}
+    found = {name: (rights, re.findall(r'"(\w+)"', takes)) for name, rights, takes in further + rows}
     return {name: found[name] for name in [*TABLE, *found]}
 
 

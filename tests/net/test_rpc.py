@@ -86,11 +86,11 @@ def draining():
 def listed():
     """method → its parameters, from the program's own table"""
     with open(os.path.join(ROOT, "peer", "daemon", "methods.c")) as f:
-        text = re.sub(r'"\s*\\?\n\s*"', "", f.read())
-    shared = dict(re.findall(r'#define (\w+)[\s\\]*"([^"]*)"', text))
-    found = re.findall(r'\{"([a-z._]+)", \w+_do_\w+,[^,]+,\s*(?:"([^"]*)"|(\w+))\}', text)
+        text = f.read()
+    shared = dict(re.findall(r"#define (\w+)(.*?)\n\n", text, re.S)[1:])
+    found = re.findall(r'\{"([a-z._]+)", \w+_do_\w+,[^,]+,\s*([^}]+)\}', text)
     assert len(found) > 70, found
-    return {method: set((names or shared.get(macro, "")).split()) for method, names, macro in found}
+    return {method: set(re.findall(r'"(\w+)"', shared.get(takes, takes))) for method, takes in found}
 
 
 def documented():

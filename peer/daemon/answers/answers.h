@@ -63,6 +63,7 @@ void answers_do_todo(struct daemon *d, struct rpc_call *call);
 /* plan.c: what would happen if a guest grew, or a host were missing. */
 void answers_do_plan(struct daemon *d, struct rpc_call *call);
 /* history.c: what was decided and done, also before a restart. */
+#define HISTORY_TOLD_MOST 1000 /* events in one answer */
 void answers_do_history(struct daemon *d, struct rpc_call *call);
 
 #endif

@@ -95,9 +95,7 @@ static bool has_guests(void *arg, struct daemon *d, const struct vi_id *id, cons
 
 void answers_do_domain_guests(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t unmanaged = 0;
-    if (!rpc_param_uint(call, "unmanaged", 1, &unmanaged))
-        return;
+    bool unmanaged = rpc_flag(call, "unmanaged");
 
     struct question q = {call, unmanaged};
     int err = places_hosts_ask(d, has_guests, done, &q, sizeof q);

@@ -129,17 +129,16 @@ void answers_do_env_show(struct daemon *d, struct rpc_call *call)
 
 void answers_do_env_create(struct daemon *d, struct rpc_call *call)
 {
-    char name[128], bridge[64] = "", why[300] = "";
-    uint64_t shares = 100, strict = 0, priority = ENV_PRIORITY, run_time_s = ENV_RUN_TIME_STAYS;
+    const char *name = rpc_text(call, "name");
+    const char *bridge = rpc_text(call, "bridge");
+    uint64_t shares = rpc_number_or(call, "shares", 100);
+    bool strict = rpc_flag(call, "strict");
+    uint64_t priority = rpc_number_or(call, "priority", ENV_PRIORITY);
+    uint64_t run_time_s = rpc_number_or(call, "run_time_s", ENV_RUN_TIME_STAYS);
+    char why[300] = "";
     struct allowed_domains allowed;
     int err;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, "bridge", false, bridge, sizeof bridge) ||
-        !rpc_param_uint(call, "shares", ENV_SHARES_MAX, &shares) ||
-        !rpc_param_uint(call, "strict", 1, &strict) ||
-        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority) ||
-        !rpc_param_uint(call, "run_time_s", ENV_RUN_TIME_MAX, &run_time_s) ||
-        !federation_param_allow(d, call, &allowed))
+    if (!federation_param_allow(d, call, &allowed))
         return;
     if (allowed.n && !strcmp(bridge, IFACE_NO_BRIDGE)) {
         rpc_error(call, VI_EUNSUPPORTED,
@@ -150,7 +149,7 @@ void answers_do_env_create(struct daemon *d, struct rpc_call *call)
     bool changes_it = priority != ENV_PRIORITY || allowed.n || run_time_s != ENV_RUN_TIME_STAYS;
     err = changes_it ? net_check_change_right(d, why, sizeof why) : 0;
     if (!err)
-        err = envs_create_alike(d, name, (unsigned)shares, strict == 1, bridge, why, sizeof why);
+        err = envs_create_alike(d, name, (unsigned)shares, strict, bridge, why, sizeof why);
     if (!err && priority != ENV_PRIORITY)
         err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
     if (!err)
@@ -167,13 +166,10 @@ void answers_do_env_create(struct daemon *d, struct rpc_call *call)
 
 void answers_do_env_limit(struct daemon *d, struct rpc_call *call)
 {
-    char name[128], why[300] = "";
-    uint64_t bandwidth = 0;
+    const char *name = rpc_text(call, "name");
+    char why[300] = "";
     int err;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, "bandwidth_mib_s", ENV_BANDWIDTH_MAX, &bandwidth))
-        return;
-    err = envs_limit(d, name, (unsigned)bandwidth, why, sizeof why);
+    err = envs_limit(d, name, (unsigned)rpc_number(call, "bandwidth_mib_s"), why, sizeof why);
     if (!rpc_failed(call, err, why))
         answer_env(d, call, envs_by_name(d, name), NULL);
 }
@@ -181,14 +177,16 @@ void answers_do_env_limit(struct daemon *d, struct rpc_call *call)
 /* The set with this part if the call has that parameter, or the empty set. */
 static uint64_t if_given(const struct rpc_call *call, const char *key, enum env_part part)
 {
-    struct vi_reader value;
-    return rpc_param(call, key, &value) ? IS(part) : 0;
+    return rpc_is_given(call, key) ? IS(part) : 0;
 }
 
 void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t pause = rpc_number(call, "max_pause_ms");
+    uint64_t run_time_s = rpc_number(call, "run_time_s");
+    bool packing = rpc_flag(call, "packing");
+    bool sharing = rpc_flag(call, "sharing");
     struct env *e = envs_named(d, call);
-    uint64_t pause, packing, sharing, run_time_s;
     struct env_migration m;
     char why[300] = "";
     int err;
@@ -199,11 +197,6 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
     packing = !e->migration.packing_off;
     sharing = !e->migration.sharing_off;
     run_time_s = e->migration.run_time_s;
-    if (!rpc_param_uint(call, "max_pause_ms", ENV_PAUSE_MS_MAX, &pause) ||
-        !rpc_param_uint(call, "run_time_s", ENV_RUN_TIME_MAX, &run_time_s) ||
-        !rpc_param_uint(call, "packing", 1, &packing) ||
-        !rpc_param_uint(call, "sharing", 1, &sharing))
-        return;
 
     m = e->migration;
     m.max_pause_ms = (uint32_t)pause;
@@ -222,10 +215,11 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
 void answers_do_env_memory(struct daemon *d, struct rpc_call *call)
 {
     struct env *e = envs_named(d, call);
-    uint64_t mib = e ? e->migration.min_mib : 0;
     char why[300] = "";
-    if (!e || !rpc_param_uint(call, "min_mib", ENV_MIN_MIB_MAX, &mib))
+    if (!e)
         return;
+
+    uint64_t mib = rpc_number_or(call, "min_mib", e->migration.min_mib);
 
     struct env_migration m = e->migration;
     m.min_mib = (uint32_t)mib;
@@ -429,11 +423,10 @@ static void ask_hosts(struct removal *order)
 
 void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
 {
+    bool force = rpc_flag(call, "force");
     struct removal *order = rpc_state(call, sizeof *order);
-    uint64_t force = 0;
-    if (!order || !rpc_param_text(call, "name", true, order->name, sizeof order->name) ||
-        !rpc_param_uint(call, "force", 1, &force) || envs_refuse_ambiguous(d, call, order->name) ||
-        !names_one(d, call, order->name))
+    if (!order || !rpc_copy_text(call, "name", order->name, sizeof order->name) ||
+        envs_refuse_ambiguous(d, call, order->name) || !names_one(d, call, order->name))
         return;
 
     const struct env *e = envs_by_name(d, order->name);
@@ -443,7 +436,7 @@ void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
 
     order->d = d;
     order->call = call;
-    order->force = force == 1;
+    order->force = force;
 
     if (is_ours(d, e) && net_awaits_members(d))
         rpc_error(call, VI_EAGAIN,

@@ -158,15 +158,12 @@ static bool one_guest(struct daemon *d, struct rpc_call *call, const char *name,
 
 void answers_do_explain(struct daemon *d, struct rpc_call *call)
 {
-    char text[DAEMON_NAME], on[DAEMON_NAME];
+    const char *on = rpc_text(call, "on");
     const char *name;
     const struct hv_guest *g = NULL;
     const struct env *e;
     unsigned means;
-    if (!rpc_param_text(call, "guest", true, text, sizeof text) ||
-        !rpc_param_text(call, "on", false, on, sizeof on))
-        return;
-    means = answers_name_means(d, text, &name);
+    means = answers_name_means(d, rpc_text(call, "guest"), &name);
     if (on[0])
         means = means & DAEMON_IS_GUEST ? DAEMON_IS_GUEST : 0; /* only guests can be on a host */
     e = envs_by_name(d, name);

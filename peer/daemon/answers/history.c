@@ -9,8 +9,6 @@
 #include "peer/daemon/core/history.h"
 #include "peer/daemon/core/rpc_fields.h"
 
-#define TOLD_MOST 1000 /* events in one answer */
-
 struct asked {
     struct history_filter filter;
     struct history_summary sum;
@@ -102,11 +100,9 @@ void answers_history_latest(struct daemon *d, struct vi_writer *w)
  * one thing. It may also be of something that doesn't exist any more. */
 static bool subject(struct daemon *d, struct rpc_call *call, struct history_filter *f)
 {
-    char text[DAEMON_NAME];
+    const char *text = rpc_text(call, "subject");
     const char *name;
     unsigned what;
-    if (!rpc_param_text(call, "subject", false, text, sizeof text))
-        return false;
     if (!text[0])
         return true;
     what = answers_name_means(d, text, &name);
@@ -124,12 +120,11 @@ static bool subject(struct daemon *d, struct rpc_call *call, struct history_filt
 
 static bool wanted(struct daemon *d, struct rpc_call *call, struct asked *a)
 {
-    char kinds[160], bad[32];
-    uint64_t since = 0, limit = 100;
-    if (!subject(d, call, &a->filter) ||
-        !rpc_param_text(call, "kind", false, kinds, sizeof kinds) ||
-        !rpc_param_uint(call, "since_s", UINT32_MAX, &since) ||
-        !rpc_param_uint(call, "limit", TOLD_MOST, &limit))
+    const char *kinds = rpc_text(call, "kind");
+    uint64_t since = rpc_number(call, "since_s");
+    uint64_t limit = rpc_number_or(call, "limit", 100);
+    char bad[32];
+    if (!subject(d, call, &a->filter))
         return false;
     if (kinds[0] && history_kinds(&a->filter, kinds, bad, sizeof bad))
         return rpc_refuse(

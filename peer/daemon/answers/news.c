@@ -157,11 +157,9 @@ static void write_migration(struct daemon *d, struct vi_writer *w, const struct 
 
 void answers_do_host_news(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t since_s = rpc_number(call, "since_s");
     struct news *s = d->news ? d->news : (d->news = calloc(1, sizeof *s));
     struct handover_view v;
-    uint64_t since_s = 0;
-    if (!rpc_param_uint(call, "since_s", NEWS_SINCE_MAX, &since_s))
-        return;
     if (!s || !host_recovered(d)) {
         rpc_error(call, VI_EAGAIN, "the migrations of this host aren't known yet");
         return;
@@ -191,14 +189,11 @@ void answers_do_host_news(struct daemon *d, struct rpc_call *call)
 
 void answers_do_domain_news(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t since_s = 86400;
     uint8_t params[32];
     struct vi_writer w;
 
-    if (!rpc_param_uint(call, "since_s", NEWS_SINCE_MAX, &since_s))
-        return;
     vi_writer_init(&w, params, sizeof params);
     vi_write_map(&w, 1);
-    put_uint(&w, "since_s", since_s);
+    put_uint(&w, "since_s", rpc_number_or(call, "since_s", 86400));
     remote_ask_everyone(d, call, rpc_find(answers_for_members, "host.news"), &w, NULL);
 }

@@ -382,12 +382,12 @@ static bool split_names(struct question *q, const char *text)
 static bool asked(struct daemon *d, struct question *q)
 {
     char without[1100];
-    if (!rpc_param_text(q->call, "guest", false, q->guest, sizeof q->guest) ||
-        !rpc_param_text(q->call, "memory", false, q->memory, sizeof q->memory) ||
-        !rpc_param_text(q->call, "cpu", false, q->cpu, sizeof q->cpu) ||
-        !rpc_param_text(q->call, "without", false, without, sizeof without) ||
-        !rpc_param_text(q->call, "env", false, q->env, sizeof q->env) ||
-        !rpc_param_text(q->call, "to", false, q->to, sizeof q->to))
+    if (!rpc_copy_text(q->call, "guest", q->guest, sizeof q->guest) ||
+        !rpc_copy_text(q->call, "memory", q->memory, sizeof q->memory) ||
+        !rpc_copy_text(q->call, "cpu", q->cpu, sizeof q->cpu) ||
+        !rpc_copy_text(q->call, "without", without, sizeof without) ||
+        !rpc_copy_text(q->call, "env", q->env, sizeof q->env) ||
+        !rpc_copy_text(q->call, "to", q->to, sizeof q->to))
         return false;
     if (!split_names(q, without))
         rpc_error(q->call, VI_EINVAL, "`without` must be at most %u hosts, separated by commas",

@@ -135,18 +135,20 @@ static void ask_abroad(const struct protection_survey *plan, const struct env *e
 
 static void protect(struct daemon *d, struct rpc_call *call, const struct guest_choice *chosen)
 {
+    bool disks = rpc_flag(call, "disks");
     struct protection_survey plan = {
         .d = d, .call = call, .done = checked, .chooses = chosen != NULL};
     const struct env *e = envs_named(d, call);
-    uint64_t disks = 0, witnesses = e && e->protection.on ? e->protection.witnesses : ENV_WITNESSES;
     char why[300];
-    if (!e || !rpc_param_uint(call, "disks", 1, &disks) ||
-        !rpc_param_uint(call, "witnesses", UINT16_MAX, &witnesses))
+    if (!e)
         return;
+
+    uint64_t witnesses = rpc_number_or(call, "witnesses",
+                                       e->protection.on ? e->protection.witnesses : ENV_WITNESSES);
     plan.ask = disks ? PROTECTION_CHECK_DISKS : PROTECTION_CHECK;
     plan.env = e->def.id;
     plan.wanted =
-        (struct env_protection){.on = true, .disks = disks == 1, .witnesses = (unsigned)witnesses};
+        (struct env_protection){.on = true, .disks = disks, .witnesses = (unsigned)witnesses};
     plan.wanted.chosen = chosen ? *chosen : e->protection.chosen;
 
     if (!env_witnesses_valid(witnesses))
@@ -168,11 +170,11 @@ void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
 
 void answers_do_env_unprotect(struct daemon *d, struct rpc_call *call)
 {
+    bool force = rpc_flag(call, "force");
     struct env *e = envs_named(d, call);
     char why[PROTECT_WHY] = "";
-    uint64_t force = 0;
     int result;
-    if (!e || !rpc_param_uint(call, "force", 1, &force))
+    if (!e)
         return;
     result = envs_protect(d, e, &(struct env_protection){.on = false}, why, sizeof why);
     /* The hosts that may sign can be among those that are gone for good. */
@@ -212,12 +214,11 @@ static void rehearses(const struct protection_survey *s)
 
 void answers_do_env_rehearse(struct daemon *d, struct rpc_call *call)
 {
+    const char *host = rpc_text(call, "host");
     struct protection_survey plan = {
         .d = d, .call = call, .done = rehearses, .ask = PROTECTION_REHEARSE, .only = d->me.id};
     const struct env *e = envs_named(d, call);
-    char host[DAEMON_NAME];
-    if (!e || !rpc_param_name(call, "host", host, sizeof host) ||
-        (host[0] && net_member_by_name(d, call, host, &plan.only)))
+    if (!e || (host[0] && net_member_by_name(d, call, host, &plan.only)))
         return;
     plan.env = e->def.id;
     if (e->protection.on)

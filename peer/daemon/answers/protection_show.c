@@ -227,10 +227,8 @@ static void answer(const struct protection_survey *s)
 
 void answers_do_protection(struct daemon *d, struct rpc_call *call)
 {
+    const char *name = rpc_text(call, "name");
     struct protection_survey plan = {.d = d, .call = call, .done = answer};
-    char name[DAEMON_NAME];
-    if (!rpc_param_name(call, "name", name, sizeof name))
-        return;
     if (name[0]) {
         const struct env *e = envs_named(plan.d, call);
         if (!e)

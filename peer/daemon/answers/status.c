@@ -109,9 +109,8 @@ void answers_do_status(struct daemon *d, struct rpc_call *call)
 
 void answers_do_guests(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t unmanaged = 0, off = 0;
-    if (!rpc_param_uint(call, "unmanaged", 1, &unmanaged) || !rpc_param_uint(call, "off", 1, &off))
-        return;
+    bool unmanaged = rpc_flag(call, "unmanaged");
+    bool off = rpc_flag(call, "off");
 
     struct vi_writer *w = rpc_begin_array(call);
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
@@ -126,12 +125,10 @@ void answers_do_guests(struct daemon *d, struct rpc_call *call)
 
 void answers_do_events(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t after = 0, limit = 1000;
+    uint64_t after = rpc_number(call, "after");
+    uint64_t limit = rpc_number_or(call, "limit", 1000);
     const struct event *ev;
     uint32_t n = 0;
-    if (!rpc_param_uint(call, "after", UINT64_MAX, &after) ||
-        !rpc_param_uint(call, "limit", 10000, &limit))
-        return;
     if (events_last(daemon_events(d)) > limit && after < events_last(daemon_events(d)) - limit)
         after = events_last(daemon_events(d)) - limit;
     for (ev = events_after(daemon_events(d), after); ev;
@@ -154,12 +151,11 @@ void answers_do_follow(struct daemon *d, struct rpc_call *call)
 
 void answers_do_trace(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t limit = rpc_number_or(call, "limit", 200);
     static const char *const levels[] = {"error", "warn", "info", "debug"};
     struct trace_entry e;
-    uint64_t limit = 200, all = 0, n = 0, seq = 0;
+    uint64_t all = 0, n = 0, seq = 0;
     (void)d;
-    if (!rpc_param_uint(call, "limit", TRACE_KEPT, &limit))
-        return;
     while (trace_after(seq, &e)) {
         seq = e.seq;
         all++;

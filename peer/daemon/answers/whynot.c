@@ -104,8 +104,7 @@ void answers_do_host_takes(struct daemon *d, struct rpc_call *call)
 
     const uint8_t *bytes = vi_read_bin(&description, HV_DESCRIPTION_MAX, &len);
     *c = (struct candidate){.d = d, .call = call, .needs.pct = vi_field_number(params, "pct")};
-    if (!rpc_param_uint(call, "kb", UINT64_C(1) << 40, &c->needs.kb))
-        return;
+    c->needs.kb = rpc_number(call, "kb");
     if (description.err || hv_description_decode(&c->description, bytes, len) ||
         vi_id_parse(&c->from, vi_field_text(params, "from", from, sizeof from))) {
         rpc_error(call, VI_EINVAL, "the guest's description can't be read");

@@ -112,16 +112,14 @@ void authority_do_revocations(struct daemon *d, struct rpc_call *call)
 
 void authority_do_delegate(struct daemon *d, struct rpc_call *call)
 {
-    char who[128], text[64], why[400] = "";
-    uint64_t ttl = 365 * 86400, no_env = 0;
+    const char *who = rpc_text(call, "host");
+    const char *text = rpc_text(call, "capabilities");
+    bool no_env = rpc_flag(call, "no_env");
+    uint64_t ttl = rpc_number_or(call, "ttl_s", 365 * 86400);
+    char why[400] = "";
     struct vi_id peer;
     uint32_t caps;
     int err;
-    if (!rpc_param_text(call, "host", true, who, sizeof who) ||
-        !rpc_param_text(call, "capabilities", true, text, sizeof text) ||
-        !rpc_param_uint(call, "no_env", 1, &no_env) ||
-        !rpc_param_uint(call, "ttl_s", UINT64_C(3660) * 86400, &ttl))
-        return;
     if (caps_parse(&caps, text) || ttl == 0) {
         rpc_error(call, VI_EINVAL,
                   "`%s` is not a list of capabilities: use admit, renew, revoke, env, federate and "
@@ -153,11 +151,9 @@ static void answer_newest(struct daemon *d, struct rpc_call *call)
 
 void authority_do_rollover(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t overlap = ROLLOVER_OVERLAP / VI_SEC;
+    uint64_t overlap = rpc_number_or(call, "overlap_s", ROLLOVER_OVERLAP / VI_SEC);
     char why[400] = "";
     int err;
-    if (!rpc_param_uint(call, "overlap_s", UINT64_C(3660) * 86400, &overlap))
-        return;
     if (overlap < 60) {
         rpc_error(call, VI_EINVAL, "the overlap must be at least a minute");
         return;
@@ -170,26 +166,21 @@ void authority_do_rollover(struct daemon *d, struct rpc_call *call)
 void authority_do_retire(struct daemon *d, struct rpc_call *call)
 {
     char why[600] = "";
-    uint64_t force = 0;
     int err;
-    if (!rpc_param_uint(call, "force", 1, &force))
-        return;
-    err = authority_retire(d, force != 0, why, sizeof why);
+    err = authority_retire(d, rpc_flag(call, "force"), why, sizeof why);
     if (!rpc_failed(call, err, why))
         answer_newest(d, call);
 }
 
 void authority_do_invite(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t uses = 1, ttl = 3600, operate = 0, no_env = 0;
+    uint64_t uses = rpc_number_or(call, "uses", 1);
+    uint64_t ttl = rpc_number_or(call, "ttl_s", 3600);
+    bool no_env = rpc_flag(call, "no_env");
+    bool operate = rpc_flag(call, "operate");
     char token[TOKEN_TEXT], why[300] = "";
     vi_time expires;
     int err;
-    if (!rpc_param_uint(call, "uses", INVITE_USES_MAX, &uses) ||
-        !rpc_param_uint(call, "ttl_s", 366 * 86400, &ttl) ||
-        !rpc_param_uint(call, "no_env", 1, &no_env) ||
-        !rpc_param_uint(call, "operate", 1, &operate))
-        return;
     if (operate && identity_authority(d->cfg.state_dir) == AUTHORITY_ELSEWHERE) {
         rpc_error(call, VI_EAUTH, "only the host with the authority's key can give `operate`");
         return;

@@ -63,7 +63,7 @@ bool backup_param_id(struct rpc_call *call, const char *key, bool must, struct v
 {
     char text[VI_UUID_TEXT];
     *id = (struct vi_id){0};
-    if (!rpc_param_text(call, key, must, text, sizeof text))
+    if ((must && !rpc_require(call, key)) || !rpc_copy_text(call, key, text, sizeof text))
         return false;
     if ((!text[0] && !must) || !vi_id_parse(id, text))
         return true;

@@ -149,13 +149,12 @@ static struct backup_job *job_of(struct daemon *d, struct rpc_call *call)
 
 void backup_do_restore_part(struct daemon *d, struct rpc_call *call)
 {
+    bool file = rpc_flag(call, "file");
     char text[MANIFEST_PIECE + 1];
     struct backup_job *j;
     struct vi_id stream;
-    uint64_t file = 0;
     if (!backup_param_id(call, "stream", true, &stream) ||
-        !rpc_param_uint(call, "file", 1, &file) ||
-        !rpc_param_text(call, "text", true, text, sizeof text))
+        !rpc_copy_text(call, "text", text, sizeof text))
         return;
     if (!(j = backup_job_find(d, JOB_RESTORES, &stream)) &&
         !(j = backup_job_new(d, call, JOB_RESTORES, &stream)))
@@ -258,16 +257,15 @@ void backup_restore_ask(struct backup_job *j)
 /* False: the call has its error. */
 static bool read_order(struct backup_job *j, struct rpc_call *call)
 {
+    bool clone = rpc_flag(call, "clone");
+    bool replace = rpc_flag(call, "replace");
     char name[HV_NAME_MAX], storage[DISK_PATH];
-    uint64_t replace = 0, clone = 0;
     struct vi_id point;
 
-    if (!rpc_param_name(call, "name", name, sizeof name) ||
-        !rpc_param_name(call, "env", j->env, sizeof j->env) ||
-        !rpc_param_name(call, "storage", storage, sizeof storage) ||
-        !rpc_param_name(call, "without", j->without, sizeof j->without) ||
-        !rpc_param_uint(call, "clone", 1, &clone) ||
-        !rpc_param_uint(call, "replace", 1, &replace) ||
+    if (!rpc_copy_text(call, "name", name, sizeof name) ||
+        !rpc_copy_text(call, "env", j->env, sizeof j->env) ||
+        !rpc_copy_text(call, "storage", storage, sizeof storage) ||
+        !rpc_copy_text(call, "without", j->without, sizeof j->without) ||
         !backup_param_id(call, "point", false, &point))
         return false;
 

@@ -363,16 +363,15 @@ static void describe(struct backup_job *j, const struct hv_guest *listed,
 
 static void begin(struct daemon *d, struct rpc_call *call, enum job_kind kind)
 {
+    uint64_t room = rpc_number(call, "room");
+    bool clone = rpc_flag(call, "clone");
     struct vi_id stream, to;
     struct backup_job *j;
     char name[DAEMON_NAME], without[DAEMON_NAME];
-    uint64_t room = 0, clone = 0;
     if (!backup_param_id(call, "stream", false, &stream) ||
         !backup_param_id(call, "to", !vi_id_is_zero(&stream), &to) ||
-        !rpc_param_uint(call, "room", DISK_SECTORS_MAX * DISK_SECTOR, &room) ||
-        !rpc_param_uint(call, "clone", 1, &clone) ||
-        !rpc_param_name(call, "without", without, sizeof without) ||
-        !rpc_param_text(call, "guest", true, name, sizeof name))
+        !rpc_copy_text(call, "without", without, sizeof without) ||
+        !rpc_copy_text(call, "guest", name, sizeof name))
         return;
 
     struct found_guest g;

@@ -160,7 +160,7 @@ static void name_subject(struct audit *a)
 /* A method that doesn't take `check` ignores it, and does its work. */
 static bool is_dry_run(const struct rpc_entry *e, struct vi_reader params)
 {
-    return strstr(e->takes, "check") &&
+    return rpc_takes(e, "check") &&
            (vi_field_number(params, "check") || vi_field_flag(params, "check"));
 }
 
@@ -200,7 +200,7 @@ struct audit *audit_begin(struct daemon *d, const struct rpc_caller *by, const s
     a->by = *by;
     a->changes = e->access & RPC_CHANGES && !(e->access & RPC_UNRECORDED) && !is_dry_run(e, params);
     a->searches = !target && !by->host[0] && (!strcmp(key, "guest") || !strcmp(key, "disk"));
-    a->clones = strstr(e->takes, "clone") &&
+    a->clones = rpc_takes(e, "clone") &&
                 (vi_field_number(params, "clone") || vi_field_flag(params, "clone"));
     a->has_input = vi_has_field(params, "user_data");
     if (target)

@@ -134,7 +134,7 @@ void rpc_calls_are_checked_by(rpc_gate *check)
 bool rpc_keep_params(struct rpc_call *call)
 {
     size_t len = (size_t)(call->params.end - call->params.p);
-    if (!(call->own_params = malloc(len + 1))) {
+    if (!(call->own_params = malloc(2 * len + 1))) { /* the second half is for rpc_text() */
         rpc_error(call, VI_ENOMEM, "out of memory");
         return false;
     }
@@ -156,6 +156,9 @@ void rpc_pass_to(struct rpc_call *call, struct daemon *d,
 
 void rpc_checked(struct rpc_call *call, struct daemon *d)
 {
+    if (!rpc_params_check(call))
+        return;
+
     /* An owner's methods name their subjects otherwise, and call the operator's. */
     if (!call->client || !call->client->rpc->guard)
         rpc_note_before(&call->before, d, call->entry->name, call->params);
@@ -207,7 +210,7 @@ void rpc_run_for(const struct rpc_caller *by, const struct rpc_entry *e, struct 
     vi_reader_init(&call->params, params, len);
     /* A parameter that this version doesn't know must not be ignored. */
     bool bad = vi_wire_walk(params, len, VI_WIRE_DEPTH, REQUEST_VALUES, &used) ||
-               rpc_params_find(&call->params, e->name, e->takes, why) != RPC_PARAMS_GOOD;
+               rpc_params_find(&call->params, e, why) != RPC_PARAMS_GOOD;
     rpc_attribute(call, d, by, e, call->params, NULL);
     if (bad)
         rpc_error(call, VI_EINVAL, "%s", why);
@@ -221,7 +224,7 @@ static bool find_params(struct client *c, const struct rpc_entry *e, uint32_t id
 {
     struct rpc *r = c->rpc;
     char why[RPC_PARAMS_WHY];
-    switch (rpc_params_find(params, e->name, e->takes, why)) {
+    switch (rpc_params_find(params, e, why)) {
     case RPC_PARAMS_GOOD: return true;
     case RPC_PARAMS_IGNORED:
         if (vi_clock_boottime() >= r->warn_at) {
@@ -242,7 +245,7 @@ void rpc_dispatch(struct client *c, const char *method, size_t mlen, uint32_t id
     if (!e && c->rpc->guard) {
         char name[32];
         snprintf(name, sizeof name, "%.*s", (int)mlen, method);
-        const struct rpc_entry lacking = {name, .takes = ""};
+        const struct rpc_entry lacking = {name, .takes = NULL};
         audit_end(audit_begin(c->rpc->d, &c->caller, &lacking, whole, NULL), VI_EAUTH,
                   "it is not for owners");
         send_error(c, id, VI_EAUTH, "an owner may not do that");

@@ -51,12 +51,31 @@ enum rpc_access {
     RPC_ROOT = RPC_CHANGES | RPC_LOCAL
 };
 
+#define DAEMON_NAME 160 /* bytes for the name of a guest, an environment or a host */
+
+/* A parameter of a method. No method runs with a value that contradicts this. */
+struct rpc_param {
+    const char *name; /* NULL ends a list */
+    enum {
+        RPC_TEXT,
+        RPC_NEEDED, /* a text that must be given */
+        /* A text that may be left out, but not empty: an order for the host "$HOST" must not be
+         * carried out here because a script has forgotten to set HOST. */
+        RPC_NAME,
+        RPC_NUMBER,
+        RPC_OTHER /* a list or a map, which the method checks itself */
+    } type;
+    uint64_t most; /* the greatest number, or the bytes of a text */
+};
+
 struct rpc_entry {
     const char *name;
     rpc_method *method;
     unsigned access;
-    const char *takes; /* the names of its parameters, with spaces between */
+    const struct rpc_param *takes; /* see rpc_takes.h; NULL: no parameters */
 };
+/* NULL: the method has no such parameter. */
+const struct rpc_param *rpc_takes(const struct rpc_entry *e, const char *name);
 
 /* Who has made a call, for the audit trail. Each text may be empty. */
 struct rpc_caller {

@@ -1,9 +1,9 @@
 /* Writes the fields of a result, and reads the parameters of a call. See rpc_fields.h. */
 #include "peer/daemon/core/rpc_fields.h"
 
-#include "peer/base/err.h"
+#include <string.h>
 
-#define PARAMS_MAX 32
+#include "peer/base/err.h"
 
 /* ---- fields ---- */
 
@@ -58,13 +58,17 @@ void put_text_rows(struct vi_writer *w, const char *key, const char *first, size
 
 /* ---- parameters ---- */
 
-/* Other keys of the map are skipped, so that later versions may add some. Of a key that is given
- * twice, the last counts. */
+/* Of a key that is given twice, the last counts. */
 bool rpc_param(const struct rpc_call *call, const char *key, struct vi_reader *value)
 {
     struct vi_reader map = rpc_params(call);
     bool found = false;
-    for (uint32_t n = vi_read_map(&map, PARAMS_MAX); n > 0 && !map.err; n--) {
+
+    *value = (struct vi_reader){.err = VI_EPROTO};
+    if (!rpc_entry_of(call) || !rpc_takes(rpc_entry_of(call), key))
+        return false;
+
+    for (uint32_t n = vi_read_map(&map, UINT32_MAX); n > 0 && !map.err; n--) {
         if (vi_read_key(&map, key)) {
             *value = map;
             found = true;
@@ -73,45 +77,50 @@ bool rpc_param(const struct rpc_call *call, const char *key, struct vi_reader *v
         }
         vi_read_skip(&map);
     }
-
-    if (map.err || !found)
-        *value = map;
-    return found || map.err;
+    return found;
 }
 
-bool rpc_param_text(struct rpc_call *call, const char *key, bool must, char *out, size_t cap)
+bool rpc_is_given(const struct rpc_call *call, const char *key)
+{
+    return rpc_param(call, key, &(struct vi_reader){0});
+}
+
+const char *rpc_text(const struct rpc_call *call, const char *key)
 {
     struct vi_reader r;
-    out[0] = 0;
+    size_t len = 0;
+    const char *text = rpc_param(call, key, &r) ? vi_read_str(&r, DAEMON_NAME - 1, &len) : NULL;
+    if (r.err)
+        return "";
+
+    /* rpc_keep_params() has left room behind the parameters, for each text and its NUL. */
+    struct vi_reader all = rpc_params(call);
+    char *copy = (char *)(uintptr_t)text + (all.end - all.p);
+    copy[len] = '\0';
+    return memcpy(copy, text, len);
+}
+
+uint64_t rpc_number_or(const struct rpc_call *call, const char *key, uint64_t otherwise)
+{
+    struct vi_reader r;
+    return rpc_param(call, key, &r) ? vi_read_uint(&r, UINT64_MAX) : otherwise;
+}
+
+bool rpc_copy_text(struct rpc_call *call, const char *key, char *out, size_t cap)
+{
+    struct vi_reader r;
+
+    out[0] = '\0';
     if (!rpc_param(call, key, &r))
-        return !must || rpc_refuse(call, VI_EINVAL, "`%s` is missing", key);
-
+        return true;
     vi_read_cstr(&r, out, cap);
-    if (r.err)
-        rpc_error(call, VI_EINVAL, "`%s` must be a text of at most %zu bytes", key, cap - 1);
-    return !r.err;
+    return !r.err ||
+           rpc_refuse(call, VI_EINVAL, "`%s` must be a text of at most %zu bytes", key, cap - 1);
 }
 
-bool rpc_param_name(struct rpc_call *call, const char *key, char *out, size_t cap)
+bool rpc_require(struct rpc_call *call, const char *key)
 {
-    struct vi_reader r;
-    if (!rpc_param_text(call, key, false, out, cap))
-        return false;
-    if (!out[0] && rpc_param(call, key, &r))
-        return rpc_refuse(call, VI_EINVAL, "the name of the %s is empty: has a variable no value?",
-                          key);
-    return true;
-}
-
-bool rpc_param_uint(struct rpc_call *call, const char *key, uint64_t most, uint64_t *value)
-{
-    struct vi_reader r;
-    if (rpc_param(call, key, &r))
-        *value = vi_read_uint(&r, most);
-    if (r.err)
-        rpc_error(call, VI_EINVAL, "`%s` must be a whole number from 0 to %llu", key,
-                  (unsigned long long)most);
-    return !r.err;
+    return rpc_is_given(call, key) || rpc_refuse(call, VI_EINVAL, "`%s` is missing", key);
 }
 
 bool rpc_failed(struct rpc_call *call, int err, const char *why)

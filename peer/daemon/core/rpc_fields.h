@@ -5,7 +5,6 @@
 #include "peer/base/wire.h"
 #include "peer/daemon/core/rpc.h"
 
-#define DAEMON_NAME    160 /* bytes for the name of a guest, an environment or a host */
 #define DAEMON_COMMAND 200 /* bytes for a command that an answer suggests */
 
 static inline void put_text(struct vi_writer *w, const char *key, const char *v)
@@ -49,17 +48,21 @@ void put_array_of(struct vi_writer *w, const char *key, uint32_t n);
     put_text_rows(w, key, (const char *)(texts), sizeof(texts)[0], n)
 void put_text_rows(struct vi_writer *w, const char *key, const char *first, size_t row, uint32_t n);
 
-/* Sets the reader to a parameter's value, or to an error if the map can't be read. False: the call
- * has no such parameter. */
+/* These read a parameter that the method's row has checked. One that isn't given, or that this
+ * method doesn't take, reads as "", 0 or false. */
+/* For a text that isn't LONG. It is valid until the method returns, even after its answer. */
+const char *rpc_text(const struct rpc_call *call, const char *key);
+uint64_t rpc_number_or(const struct rpc_call *call, const char *key, uint64_t otherwise);
+#define rpc_number(call, key) rpc_number_or(call, key, 0)
+#define rpc_flag(call, key)   (rpc_number(call, key) != 0)
+bool rpc_is_given(const struct rpc_call *call, const char *key);
+/* Sets the reader to a value of any type. False: it isn't given. */
 bool rpc_param(const struct rpc_call *call, const char *key, struct vi_reader *value);
-/* Each reads one parameter. If that fails, it answers the call with an
- * error and returns false. A missing text becomes "", or an error if it must be there; a missing
- * number leaves *value as it is. */
-bool rpc_param_text(struct rpc_call *call, const char *key, bool must, char *out, size_t cap);
-/* The same for an optional name, which may be left out, but not empty: an order for the host
- * "$HOST" must not be carried out here because a script has forgotten to set HOST. */
-bool rpc_param_name(struct rpc_call *call, const char *key, char *out, size_t cap);
-bool rpc_param_uint(struct rpc_call *call, const char *key, uint64_t most, uint64_t *value);
+
+/* These two answer the call with an error if they return false. */
+bool rpc_copy_text(struct rpc_call *call, const char *key, char *out, size_t cap);
+/* For a parameter that is needed only together with others. */
+bool rpc_require(struct rpc_call *call, const char *key);
 
 /* Answers the call as rpc_error() does, and is false. */
 #define rpc_refuse(...)     (rpc_error(__VA_ARGS__), false)

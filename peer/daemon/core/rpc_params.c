@@ -1,24 +1,27 @@
 /* Checks a request's parameters. See rpc_params.h. */
 #include "peer/daemon/core/rpc_params.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/err.h"
 #include "peer/base/text.h"
+#include "peer/daemon/core/rpc_fields.h"
 
 #define SHOWN 40 /* bytes of a client's text that a message repeats */
 
-/* Which of the method's names is this? Counted from 0; -1: none. */
-static int which(const char *takes, const char *name, size_t len)
+static const struct rpc_param *find_param(const struct rpc_entry *e, const char *name, size_t len)
 {
-    int i = 0;
-    for (const char *p = takes; *p; i++) {
-        size_t n = strcspn(p, " ");
-        if (n == len && !memcmp(p, name, n))
-            return i;
-        p += n + (p[n] == ' ');
-    }
-    return -1;
+    for (const struct rpc_param *p = e->takes; p && p->name; p++)
+        if (strlen(p->name) == len && !memcmp(p->name, name, len))
+            return p;
+    return NULL;
+}
+
+const struct rpc_param *rpc_takes(const struct rpc_entry *e, const char *name)
+{
+    return find_param(e, name, strlen(name));
 }
 
 /* A client's text may have any bytes. The message goes to the log and must be valid UTF-8. */
@@ -33,20 +36,16 @@ static void printable(char out[SHOWN + 1], const char *text, size_t len)
     out[n] = 0;
 }
 
-static void say_unknown(char *why, const char *method, const char *takes, const char *name)
+static void say_unknown(char *why, const struct rpc_entry *e, const char *name)
 {
-    snprintf(why, RPC_PARAMS_WHY, "`%s` has no parameter `%s`: it takes ", method, name);
-    if (!*takes)
-        vi_text_add(why, RPC_PARAMS_WHY, "none");
-    for (const char *p = takes; *p;) {
-        size_t len = strcspn(p, " ");
-        vi_text_add(why, RPC_PARAMS_WHY, "%s`%.*s`", p == takes ? "" : ", ", (int)len, p);
-        p += len + (p[len] == ' ');
-    }
+    snprintf(why, RPC_PARAMS_WHY, "`%s` has no parameter `%s`: it takes %s", e->name, name,
+             e->takes ? "" : "none");
+    for (const struct rpc_param *p = e->takes; p && p->name; p++)
+        vi_text_add(why, RPC_PARAMS_WHY, "%s`%s`", p == e->takes ? "" : ", ", p->name);
 }
 
-static enum rpc_params_found check_names(struct vi_reader map, const char *method,
-                                         const char *takes, bool strict, char *why)
+static enum rpc_params_found check_names(struct vi_reader map, const struct rpc_entry *e,
+                                         bool strict, char *why)
 {
     uint32_t n = vi_read_map(&map, UINT32_MAX);
     uint64_t seen = 0;
@@ -55,27 +54,29 @@ static enum rpc_params_found check_names(struct vi_reader map, const char *metho
         char shown[SHOWN + 1] = "(not a text)";
         size_t len = 0;
         const char *name = text ? vi_read_str(&map, SIZE_MAX, &len) : NULL;
-        int at = text ? which(takes, name, len) : -1;
+        const struct rpc_param *p = text ? find_param(e, name, len) : NULL;
         if (text)
             printable(shown, name, len);
         else
             vi_read_skip(&map);
         vi_read_skip(&map);
-        if (at < 0) {
-            say_unknown(why, method, takes, shown);
+        if (!p) {
+            say_unknown(why, e, shown);
             return strict ? RPC_PARAMS_REFUSED : RPC_PARAMS_IGNORED;
         }
-        if (strict && seen >> at & 1) {
+
+        uint64_t bit = UINT64_C(1) << (p - e->takes);
+        if (strict && seen & bit) {
             snprintf(why, RPC_PARAMS_WHY, "`%s` is given twice", shown);
             return RPC_PARAMS_REFUSED;
         }
-        seen |= UINT64_C(1) << at;
+        seen |= bit;
     }
     return RPC_PARAMS_GOOD;
 }
 
-enum rpc_params_found rpc_params_find(struct vi_reader *params, const char *method,
-                                      const char *takes, char why[RPC_PARAMS_WHY])
+enum rpc_params_found rpc_params_find(struct vi_reader *params, const struct rpc_entry *e,
+                                      char why[RPC_PARAMS_WHY])
 {
     static const uint8_t empty_map[1] = {0x80};
     bool array = vi_read_peek(params) == VI_WIRE_ARRAY;
@@ -85,10 +86,43 @@ enum rpc_params_found rpc_params_find(struct vi_reader *params, const char *meth
         return RPC_PARAMS_GOOD;
     }
     if (vi_read_peek(params) == VI_WIRE_MAP)
-        return check_names(*params, method, takes, array, why);
+        return check_names(*params, e, array, why);
     snprintf(why, RPC_PARAMS_WHY,
              "the parameters of `%s` have a form that isn't understood: send an array with one "
              "map of names and values, or an empty array",
-             method);
+             e->name);
     return RPC_PARAMS_REFUSED;
+}
+
+static bool check_value(struct rpc_call *call, const struct rpc_param *p)
+{
+    struct vi_reader r;
+    size_t len = 0;
+    if (!rpc_param(call, p->name, &r))
+        return p->type != RPC_NEEDED || rpc_require(call, p->name);
+    if (p->type == RPC_OTHER)
+        return true;
+
+    if (p->type == RPC_NUMBER) {
+        (void)vi_read_uint(&r, p->most);
+        return !r.err ||
+               rpc_refuse(call, VI_EINVAL, "`%s` must be a whole number from 0 to %" PRIu64,
+                          p->name, p->most);
+    }
+
+    const char *text = vi_read_str(&r, p->most, &len);
+    if (r.err || memchr(text, '\0', len))
+        return rpc_refuse(call, VI_EINVAL, "`%s` must be a text of at most %" PRIu64 " bytes",
+                          p->name, p->most);
+    return len || p->type != RPC_NAME ||
+           rpc_refuse(call, VI_EINVAL, "the name of the %s is empty: has a variable no value?",
+                      p->name);
+}
+
+bool rpc_params_check(struct rpc_call *call)
+{
+    for (const struct rpc_param *p = rpc_entry_of(call)->takes; p && p->name; p++)
+        if (!check_value(call, p))
+            return false;
+    return true;
 }

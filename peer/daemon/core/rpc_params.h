@@ -2,7 +2,7 @@
 #ifndef PEER_DAEMON_RPC_PARAMS_H
 #define PEER_DAEMON_RPC_PARAMS_H
 
-#include "peer/base/wire.h"
+#include "peer/daemon/core/rpc.h"
 
 #define RPC_PARAMS_WHY 500
 
@@ -15,8 +15,10 @@ enum rpc_params_found {
 
 /* Moves the reader to the map of parameters. The specification has an array of arguments: here that
  * is [] or an array with one map. A bare map or nil is valid, too, and there
- * unknown names are ignored. `takes` has the names that the method knows, with spaces between. */
-enum rpc_params_found rpc_params_find(struct vi_reader *params, const char *method,
-                                      const char *takes, char why[RPC_PARAMS_WHY]);
+ * unknown names are ignored. */
+enum rpc_params_found rpc_params_find(struct vi_reader *params, const struct rpc_entry *e,
+                                      char why[RPC_PARAMS_WHY]);
+/* Checks the values, on the host that runs the method. False: the call has its error. */
+bool rpc_params_check(struct rpc_call *call);
 
 #endif

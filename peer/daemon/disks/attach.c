@@ -507,9 +507,9 @@ void disks_do_disk_attach(struct daemon *d, struct rpc_call *call)
 {
     struct disk_change c = {.d = d, .call = call, .attaches = true};
 
-    if (rpc_param_text(call, "disk", true, c.name, sizeof c.name) &&
-        rpc_param_text(call, "guest", true, c.guest_name, sizeof c.guest_name) &&
-        rpc_param_text(call, "vdev", false, c.vdev, sizeof c.vdev))
+    if (rpc_copy_text(call, "disk", c.name, sizeof c.name) &&
+        rpc_copy_text(call, "guest", c.guest_name, sizeof c.guest_name) &&
+        rpc_copy_text(call, "vdev", c.vdev, sizeof c.vdev))
         enqueue(c);
 }
 
@@ -517,6 +517,6 @@ void disks_do_disk_detach(struct daemon *d, struct rpc_call *call)
 {
     struct disk_change c = {.d = d, .call = call};
 
-    if (rpc_param_text(call, "disk", true, c.name, sizeof c.name))
+    if (rpc_copy_text(call, "disk", c.name, sizeof c.name))
         enqueue(c);
 }

@@ -151,8 +151,7 @@ disks_ask_copies(struct daemon *d, struct rpc_call *call, const struct vi_id *di
 void disks_do_disk_show(struct daemon *d, struct rpc_call *call)
 {
     const struct disk_info *k;
-    char text[DAEMON_NAME];
 
-    if (rpc_param_text(call, "disk", true, text, sizeof text) && (k = disks_named(d, call, text)))
+    if ((k = disks_named(d, call, rpc_text(call, "disk"))))
         disks_ask_copies(d, call, &k->record.id, disks_answer_copies);
 }

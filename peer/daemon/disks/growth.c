@@ -303,13 +303,11 @@ void disks_growth_close(struct daemon *d)
 
 void disks_do_disk_grow(struct daemon *d, struct rpc_call *call)
 {
+    const char *text = rpc_text(call, "disk");
+    uint64_t size = rpc_number(call, "size");
     const struct disk_info *k;
-    char text[DAEMON_NAME];
-    uint64_t size = 0;
 
-    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
-        !rpc_param_uint(call, "size", DISK_SECTORS_MAX * DISK_SECTOR, &size) ||
-        !(k = disks_named(d, call, text)) || !fits_grant(d, call, k, size))
+    if (!(k = disks_named(d, call, text)) || !fits_grant(d, call, k, size))
         return;
     if (!size)
         rpc_error(call, VI_EINVAL, "how large? Give the disk's new size, such as 20G");

@@ -113,13 +113,11 @@ static void on_rebound(void *order, int err, const char *detail)
 
 void disks_do_disk_move(struct daemon *d, struct rpc_call *call)
 {
+    const char *text = rpc_text(call, "disk");
+    bool force = rpc_flag(call, "force");
     const struct disk_info *k;
-    char text[DAEMON_NAME];
-    uint64_t force = 0;
 
-    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
-        !rpc_param_uint(call, "force", 1, &force) || !(k = disks_named(d, call, text)) ||
-        !may_move(d, call, k))
+    if (!(k = disks_named(d, call, text)) || !may_move(d, call, k))
         return;
     if (!k->direct) {
         begin(d, call, k, force);

@@ -235,12 +235,11 @@ static void find_image(struct order *o, const char *image)
 
 void disks_do_disk_create(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t size = rpc_number(call, "size");
     char name[NAME_ASKED], image[IMAGE_PATH_MAX];
     struct order *o;
-    uint64_t size = 0;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, "size", DISK_SECTORS_MAX * 512, &size) ||
-        !rpc_param_text(call, "image", false, image, sizeof image) || !disks_there(d, call) ||
+    if (!rpc_copy_text(call, "name", name, sizeof name) ||
+        !rpc_copy_text(call, "image", image, sizeof image) || !disks_there(d, call) ||
         !new_name(d, call, name))
         return;
     if (!size && !image[0]) {
@@ -262,11 +261,9 @@ void disks_do_disk_create(struct daemon *d, struct rpc_call *call)
 
 const struct disk_making *disks_making_named(struct daemon *d, struct rpc_call *call)
 {
+    const char *text = rpc_text(call, "id");
     struct vi_id id;
-    char text[VI_ID_TEXT];
 
-    if (!rpc_param_text(call, "id", true, text, sizeof text))
-        return NULL;
     for (unsigned i = 0; vi_id_parse(&id, text) == 0 && i < DISK_MAKINGS; i++)
         if (d->disk_orders->making[i].used && vi_id_equal(&d->disk_orders->making[i].id, &id))
             return &d->disk_orders->making[i];
@@ -341,8 +338,8 @@ void disks_do_disk_adopt(struct daemon *d, struct rpc_call *call)
     char name[NAME_ASKED], path[DISK_PATH];
     struct order *o;
     int err;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, "path", true, path, sizeof path) || !disks_there(d, call) ||
+    if (!rpc_copy_text(call, "name", name, sizeof name) ||
+        !rpc_copy_text(call, "path", path, sizeof path) || !disks_there(d, call) ||
         !new_name(d, call, name))
         return;
     if (path[0] != '/') {
@@ -503,14 +500,13 @@ static bool may_be_last(const struct disk_info *k)
 
 void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
 {
+    const char *text = rpc_text(call, "disk");
+    bool force = rpc_flag(call, "force");
+    bool unused = rpc_flag(call, "unused");
     const struct disk_info *k;
-    char text[DAEMON_NAME];
-    uint64_t force = 0, unused = 0;
 
-    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
-        !rpc_param_uint(call, "force", 1, &force) || !rpc_param_uint(call, "unused", 1, &unused) ||
-        !(k = disks_named(d, call, text)) || (unused && !is_in_no_record(d, call, k)) ||
-        !may_remove(d, call, k, force == 1, unused))
+    if (!(k = disks_named(d, call, text)) || (unused && !is_in_no_record(d, call, k)) ||
+        !may_remove(d, call, k, force, unused))
         return;
     if (!force && may_be_last(k))
         (void)disks_ask_copies(d, call, &k->record.id, remove_unless_last);

@@ -120,14 +120,13 @@ static void on_copies(struct disk_copies *q, const struct disk_info *k)
 
 void disks_do_disk_revive(struct daemon *d, struct rpc_call *call)
 {
+    const char *text = rpc_text(call, "disk");
+    bool check = rpc_flag(call, "check");
+    bool force = rpc_flag(call, "force");
     const struct disk_info *k;
     struct disk_copies *q;
-    char text[DAEMON_NAME];
-    uint64_t check = 0, force = 0;
 
-    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
-        !rpc_param_uint(call, "check", 1, &check) || !rpc_param_uint(call, "force", 1, &force) ||
-        !(k = disks_named(d, call, text)) ||
+    if (!(k = disks_named(d, call, text)) ||
         !(q = disks_ask_copies(d, call, &k->record.id, on_copies)))
         return;
     q->only_checks = check;

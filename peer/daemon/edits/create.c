@@ -127,11 +127,10 @@ static void on_described(struct daemon *d, struct rpc_call *call,
 /* Without a name, the only one is meant. NULL: the call has its error. */
 static const struct env *environment_of(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME], all[200] = "", why[ENVS_NAMED_WHY];
+    const char *name = rpc_text(call, "env");
+    char all[200] = "", why[ENVS_NAMED_WHY];
     const struct env *only = NULL;
     unsigned n = 0;
-    if (!rpc_param_name(call, "env", name, sizeof name))
-        return NULL;
 
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         if (e->removed || strcmp(e->def.home, d->me.cert.domain) != 0)
@@ -205,10 +204,9 @@ static void create_from_text(struct daemon *d, struct rpc_call *call, const char
 
 void edits_do_create(struct daemon *d, struct rpc_call *call)
 {
-    struct vi_reader unused;
-    bool has_text = rpc_param(call, "text", &unused) || rpc_param(call, "text_id", &unused);
-    char name[DAEMON_NAME];
-    if (!rpc_param_text(call, "name", !has_text, name, sizeof name))
+    bool has_text = rpc_is_given(call, "text") || rpc_is_given(call, "text_id");
+    const char *name = rpc_text(call, "name");
+    if (!has_text && !rpc_require(call, "name"))
         return;
 
     if ((name[0] || !has_text) && !hv_name_ok(name))

@@ -51,11 +51,11 @@ static void on_found_for_config(struct draft *t)
 
 void edits_do_config(struct daemon *d, struct rpc_call *call)
 {
+    bool of_started = rpc_flag(call, "started");
     struct hv_description desc;
     struct draft *t;
     struct meant m;
-    uint64_t of_started = 0;
-    if (!rpc_param_uint(call, "started", 1, &of_started) || !guests_find(d, call, &m))
+    if (!guests_find(d, call, &m))
         return;
 
     if (m.kept && guest_described(&m.kept->is, &desc))
@@ -332,12 +332,11 @@ static void on_found(struct draft *t)
 
 void edits_do_edit(struct daemon *d, struct rpc_call *call)
 {
+    bool ignores_seed = rpc_flag(call, "ignore_seed");
     char revision[VI_ID_TEXT];
-    uint64_t ignores_seed = 0;
     struct draft *t;
     struct meant m;
-    if (!rpc_param_text(call, "revision", false, revision, sizeof revision) ||
-        !rpc_param_uint(call, "ignore_seed", 1, &ignores_seed) || !(t = draft_new(d, call)))
+    if (!rpc_copy_text(call, "revision", revision, sizeof revision) || !(t = draft_new(d, call)))
         return;
 
     strcpy(t->revision, revision);

@@ -34,11 +34,10 @@ struct wanted {
 /* False: the call has its error. */
 static bool read_wanted(struct rpc_call *call, const char *env_key, struct wanted *w)
 {
-    *w = (struct wanted){.first = 1};
-    return rpc_param_text(call, env_key, true, w->env, sizeof w->env) &&
-           rpc_param_uint(call, "guests", PROVISION_GUESTS, &w->guests) &&
-           rpc_param_uint(call, "first", PROVISION_GUESTS, &w->first) &&
-           rpc_param_uint(call, "head", 1, &w->head);
+    *w = (struct wanted){.guests = rpc_number(call, "guests"),
+                         .first = rpc_number_or(call, "first", 1),
+                         .head = rpc_flag(call, "head")};
+    return rpc_copy_text(call, env_key, w->env, sizeof w->env);
 }
 
 static bool is_wanted(const struct wanted *w, int number)

@@ -218,7 +218,7 @@ void edits_do_rename(struct daemon *d, struct rpc_call *call)
     struct draft *t;
     struct meant m;
 
-    if (!rpc_param_text(call, "to", true, name, sizeof name) ||
+    if (!rpc_copy_text(call, "to", name, sizeof name) ||
         !(hv_name_ok(name) || rpc_refuse(call, VI_EINVAL, CFG_NO_NAME, name)) ||
         !edits_find(d, call, JOB_RENAME, &m, &was) || !(t = draft_new(d, call)))
         return;

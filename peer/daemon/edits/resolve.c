@@ -18,11 +18,10 @@
 
 bool draft_take_text(struct draft *t)
 {
-    uint64_t check = 0;
+    bool check = rpc_flag(t->call, "check");
 
-    if (!rpc_param_uint(t->call, "check", 1, &check) ||
-        !edits_param_text(t->d, t->call, "text", t->text, sizeof t->text) ||
-        !rpc_param_text(t->call, "imports", false, t->imports, sizeof t->imports)) {
+    if (!edits_param_text(t->d, t->call, "text", t->text, sizeof t->text) ||
+        !rpc_copy_text(t->call, "imports", t->imports, sizeof t->imports)) {
         draft_free(t);
         return false;
     }

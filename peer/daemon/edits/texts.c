@@ -34,9 +34,9 @@ static struct edits_text *add(struct daemon *d)
 
 void edits_do_text(struct daemon *d, struct rpc_call *call)
 {
-    char id[VI_ID_TEXT], piece[PIECE_MOST + 1];
-    if (!rpc_param_text(call, "id", false, id, sizeof id) ||
-        !rpc_param_text(call, "text", true, piece, sizeof piece))
+    const char *id = rpc_text(call, "id");
+    char piece[PIECE_MOST + 1];
+    if (!rpc_copy_text(call, "text", piece, sizeof piece))
         return;
 
     struct edits_text *t = id[0] ? find(d, id) : add(d);
@@ -57,10 +57,10 @@ bool edits_param_text(struct daemon *d, struct rpc_call *call, const char *key, 
     char id_key[32], id[VI_ID_TEXT];
 
     snprintf(id_key, sizeof id_key, "%s_id", key);
-    if (!rpc_param_text(call, id_key, false, id, sizeof id))
+    if (!rpc_copy_text(call, id_key, id, sizeof id))
         return false;
     if (!id[0])
-        return rpc_param_text(call, key, false, out, cap);
+        return rpc_copy_text(call, key, out, cap);
 
     const struct edits_text *t = find(d, id);
     if (!t)

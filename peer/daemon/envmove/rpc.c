@@ -413,11 +413,10 @@ void envmove_order(struct daemon *d, const struct vi_id *env, const char *domain
 
 void envmove_do_env_move(struct daemon *d, struct rpc_call *call)
 {
-    char name[128], domain[CERT_NAME_MAX + 1], why[400];
+    const char *name = rpc_text(call, "name");
+    const char *domain = rpc_text(call, "domain");
+    char why[400];
     const struct env *e;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, "domain", true, domain, sizeof domain))
-        return;
     e = envs_by_name(d, name);
     if (!e)
         envs_refuse_name(d, call, name);
@@ -470,11 +469,10 @@ void envmove_recall(struct daemon *d, struct rpc_call *call, const struct env *e
  */
 static bool move_param(struct daemon *d, struct rpc_call *call, struct vi_id *id)
 {
+    const char *text = rpc_text(call, "id");
     static struct envmove_view v;
-    char text[64], have[VI_ID_TEXT];
+    char have[VI_ID_TEXT];
     unsigned pos = 0, found = 0;
-    if (!rpc_param_text(call, "id", true, text, sizeof text))
-        return false;
     if (vi_id_parse(id, text) == 0)
         return true;
     while (strlen(text) >= 4 && envmove_next(d->envmove->core, &pos, &v))

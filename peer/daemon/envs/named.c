@@ -12,10 +12,8 @@ void envs_refuse_name(struct daemon *d, struct rpc_call *call, const char *name)
 
 struct env *envs_named(struct daemon *d, struct rpc_call *call)
 {
-    char name[128];
+    const char *name = rpc_text(call, "name");
     struct env *e;
-    if (!rpc_param_text(call, "name", true, name, sizeof name))
-        return NULL;
     e = envs_by_name(d, name);
     if (!e)
         envs_refuse_name(d, call, name);
@@ -24,11 +22,11 @@ struct env *envs_named(struct daemon *d, struct rpc_call *call)
 
 struct env *envs_named_in_full(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME], why[ENVS_NAMED_WHY];
+    const char *name = rpc_text(call, "name");
+    char why[ENVS_NAMED_WHY];
     struct env *e = envs_named(d, call);
 
-    if (!e || !rpc_param_text(call, "name", true, name, sizeof name) ||
-        rpc_failed(call, envs_check_named(d, e, name, why, sizeof why), why))
+    if (!e || rpc_failed(call, envs_check_named(d, e, name, why, sizeof why), why))
         return NULL;
     return e;
 }

@@ -481,12 +481,11 @@ void ethernet_lan_close(struct daemon *d)
 
 void ethernet_do_env_attach(struct daemon *d, struct rpc_call *call)
 {
-    char iface[64];
+    const char *iface = rpc_text(call, "interface");
+    bool spare = rpc_flag(call, "spare");
     struct env *e;
     struct lan *l;
-    uint64_t spare = 0;
-    if (!rpc_param_text(call, "interface", true, iface, sizeof iface) ||
-        !rpc_param_uint(call, "spare", 1, &spare) || !(e = envs_named_in_full(d, call)))
+    if (!(e = envs_named_in_full(d, call)))
         return;
     l = lan_of(d, &e->def.id);
     if (envs_successor(d, &e->def.id)) {

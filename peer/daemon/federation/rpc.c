@@ -10,8 +10,6 @@
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/allow.h"
 
-#define GUESTS_MOST 10000
-
 /* If nothing was ever heard, the other domain may not trust this one yet. */
 static const char *state_of(const struct federation_domain *f, vi_time now)
 {
@@ -104,12 +102,10 @@ void federation_do_domains(struct daemon *d, struct rpc_call *call)
 
 void federation_do_federation_card(struct daemon *d, struct rpc_call *call)
 {
+    bool by_name = rpc_flag(call, "by_name");
     struct federation_card card;
     char text[FEDERATION_CARD_TEXT];
     struct vi_id a;
-    uint64_t by_name = 0;
-    if (!rpc_param_uint(call, "by_name", 1, &by_name))
-        return;
     if (federation_own_card(d, &card, by_name) || federation_card_encode(&card, text)) {
         rpc_error(
             call, VI_ESTATE,
@@ -127,11 +123,11 @@ void federation_do_federation_card(struct daemon *d, struct rpc_call *call)
 /* Takes the card, or that of a domain which is trusted already. False: the call is answered. */
 static bool param_card(struct daemon *d, struct rpc_call *call, struct federation_card *card)
 {
-    char text[2 * FEDERATION_CARD_TEXT], name[CERT_NAME_MAX + 1];
+    const char *name = rpc_text(call, "domain");
+    char text[2 * FEDERATION_CARD_TEXT];
     const char *why;
 
-    if (!rpc_param_text(call, "domain", false, name, sizeof name) ||
-        !rpc_param_text(call, "card", !name[0], text, sizeof text))
+    if ((!name[0] && !rpc_require(call, "card")) || !rpc_copy_text(call, "card", text, sizeof text))
         return false;
     if (name[0] && text[0])
         return rpc_refuse(call, VI_EINVAL, "give either `card` or `domain`, not both");
@@ -150,22 +146,12 @@ static bool param_card(struct daemon *d, struct rpc_call *call, struct federatio
     return true;
 }
 
-/* `limit` stays if the call doesn't name it. */
-static bool param_limit(struct rpc_call *call, const char *key, uint32_t most, uint32_t *limit)
+static void read_limits(struct rpc_call *call, struct federation_limits *l)
 {
-    uint64_t value = *limit;
-    bool is_good = rpc_param_uint(call, key, most, &value);
-
-    *limit = (uint32_t)value;
-    return is_good;
-}
-
-static bool param_limits(struct rpc_call *call, struct federation_limits *l)
-{
-    return param_limit(call, "guests", GUESTS_MOST, &l->guests) &&
-           param_limit(call, "memory_mib", UINT32_MAX, &l->memory_mib) &&
-           param_limit(call, "cpu_pct", UINT32_MAX, &l->cpu_pct) &&
-           param_limit(call, "cpu_share_pct", FEDERATION_SHARE_MOST, &l->cpu_share_pct);
+    l->guests = (uint32_t)rpc_number_or(call, "guests", l->guests);
+    l->memory_mib = (uint32_t)rpc_number_or(call, "memory_mib", l->memory_mib);
+    l->cpu_pct = (uint32_t)rpc_number_or(call, "cpu_pct", l->cpu_pct);
+    l->cpu_share_pct = (uint32_t)rpc_number_or(call, "cpu_share_pct", l->cpu_share_pct);
 }
 
 /* NULL for a card with an unknown authority: it inherits nothing from a domain of the same name. */
@@ -201,8 +187,7 @@ void federation_do_federate(struct daemon *d, struct rpc_call *call)
     const struct federation_trust *had = trust_so_far(d, &card);
     const struct federation_limits before = limits_of(had);
     struct federation_limits limits = before;
-    if (!param_limits(call, &limits))
-        return;
+    read_limits(call, &limits);
 
     /* A card's seeds don't count, since they are whichever hosts were alive when it was printed. */
     bool is_repeated = had && !memcmp(had->with.authority, card.authority, sizeof card.authority) &&
@@ -261,7 +246,7 @@ bool federation_param_allow(struct daemon *d, struct rpc_call *call, struct allo
     char text[sizeof out->name], *rest = NULL;
 
     out->n = 0;
-    if (!rpc_param_text(call, "allow", false, text, sizeof text))
+    if (!rpc_copy_text(call, "allow", text, sizeof text))
         return false;
 
     for (char *w = strtok_r(text, ", ", &rest); w; w = strtok_r(NULL, ", ", &rest)) {
@@ -295,13 +280,12 @@ int federation_allow_all(struct daemon *d, const char *env, const struct allowed
 
 void federation_do_env_allow(struct daemon *d, struct rpc_call *call)
 {
-    char name[128], domain[CERT_NAME_MAX + 1], why[400] = "";
-    uint64_t allow = 1, lost = 0;
+    const char *name = rpc_text(call, "name");
+    const char *domain = rpc_text(call, "domain");
+    uint64_t allow = rpc_number_or(call, "allow", 1);
+    bool lost = rpc_flag(call, "lost");
+    char why[400] = "";
     int err;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, "domain", true, domain, sizeof domain) ||
-        !rpc_param_uint(call, "allow", 1, &allow) || !rpc_param_uint(call, "lost", 1, &lost))
-        return;
 
     bool is_slip = !allow && !has_to_do_with(d, envs_by_name(d, name), domain);
     err = end_replicas(d, envs_by_name(d, name), domain, allow, why, sizeof why);

@@ -43,8 +43,7 @@ static bool write_file(struct daemon *d, struct rpc_call *call, const struct mea
                                       .n_disks = host_disks(d)->n,
                                       .bridge = bridge,
                                       .needs_network = needs_network};
-    if (!rpc_param_text(call, "bridge", false, bridge, sizeof bridge) ||
-        !is_settled_here(d, call, m))
+    if (!rpc_copy_text(call, "bridge", bridge, sizeof bridge) || !is_settled_here(d, call, m))
         return false;
 
     struct hv_description desc;

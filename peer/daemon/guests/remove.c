@@ -118,10 +118,9 @@ static void on_removed(void *arg, enum guest_spread how)
 
 void guests_do_remove(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t check = 0;
+    bool check = rpc_flag(call, "check");
     struct meant m;
-    if (!rpc_param_uint(call, "check", 1, &check) || !guests_find_any(d, call, &m) ||
-        !may_go(d, call, &m))
+    if (!guests_find_any(d, call, &m) || !may_go(d, call, &m))
         return;
 
     struct guest_record was = m.record->is;

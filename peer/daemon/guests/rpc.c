@@ -67,8 +67,7 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
 
 bool guests_find_any(struct daemon *d, struct rpc_call *call, struct meant *m)
 {
-    char name[DAEMON_NAME];
-    return rpc_param_text(call, "guest", true, name, sizeof name) && find_named(d, call, name, m);
+    return find_named(d, call, rpc_text(call, "guest"), m);
 }
 
 /* By this error a command goes on to look for a guest of that name on other hosts. */
@@ -385,9 +384,9 @@ static bool is_being_described(const struct meant *m)
 
 void guests_do_stop(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t force = 0;
+    bool force = rpc_flag(call, "force");
     struct meant m;
-    if (!rpc_param_uint(call, "force", 1, &force) || !guests_find(d, call, &m))
+    if (!guests_find(d, call, &m))
         return;
 
     /* A busy host may not have followed any list since `xl` started it. */
@@ -508,9 +507,9 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
 
 void guests_do_start(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t yes = 0;
+    bool yes = rpc_flag(call, "yes");
     struct meant m;
-    if (rpc_param_uint(call, "yes", 1, &yes) && guests_find(d, call, &m))
+    if (guests_find(d, call, &m))
         start(d, call, &m, yes);
 }
 
@@ -714,12 +713,11 @@ static bool is_of_xl(const struct meant *m)
 
 void guests_do_file(struct daemon *d, struct rpc_call *call)
 {
+    bool here = rpc_flag(call, "here");
     struct hypervisor *h = host_hypervisor(d);
     struct showing *s;
     struct meant m;
-    uint64_t here = 0;
-    if (!rpc_param_uint(call, "here", 1, &here) || !guests_find_any(d, call, &m) ||
-        !(s = rpc_state(call, sizeof *s)))
+    if (!guests_find_any(d, call, &m) || !(s = rpc_state(call, sizeof *s)))
         return;
 
     s->d = d;

@@ -178,12 +178,9 @@ static void plan(struct setting *s, const struct guest_settings *to, const struc
 /* ---- the record ---- */
 
 /* False: the call has its error. The same holds for the next functions. */
-static bool read_number(struct rpc_call *call, const char *key, uint32_t least, uint32_t most,
-                        uint32_t *out)
+static bool read_number(struct rpc_call *call, const char *key, uint32_t least, uint32_t *out)
 {
-    uint64_t n = UINT64_MAX;
-    if (!rpc_param_uint(call, key, most, &n))
-        return false;
+    uint64_t n = rpc_number_or(call, key, UINT64_MAX);
     if (n < least)
         rpc_error(call, VI_EINVAL, "`%s` must be at least %u", key, least);
     *out = n == UINT64_MAX ? 0 : (uint32_t)n;
@@ -192,12 +189,9 @@ static bool read_number(struct rpc_call *call, const char *key, uint32_t least, 
 
 static bool read_start(struct rpc_call *call, struct guest_start *to)
 {
-    uint64_t order = UNSAID, delay_s = UNSAID;
-    char word[16];
-    if (!rpc_param_uint(call, "start_order", GUEST_ORDER_MAX, &order) ||
-        !rpc_param_uint(call, "start_delay_s", GUEST_DELAY_MAX, &delay_s) ||
-        !rpc_param_text(call, "autostart", false, word, sizeof word))
-        return false;
+    uint64_t order = rpc_number_or(call, "start_order", UNSAID);
+    uint64_t delay_s = rpc_number_or(call, "start_delay_s", UNSAID);
+    const char *word = rpc_text(call, "autostart");
 
     *to = (struct guest_start){UNSAID, (uint32_t)order, (uint32_t)delay_s};
     for (unsigned i = 0; i <= AUTOSTART_NO; i++)
@@ -218,14 +212,11 @@ static bool says_nothing(const struct guest_settings *to)
 
 static bool read_settings(struct rpc_call *call, struct guest_settings *to)
 {
-    uint64_t min_mib = UNSAID;
-    char action[16];
-    if (!rpc_param_uint(call, "min_mib", GUEST_MIB_MAX, &min_mib) ||
-        !read_number(call, "memory_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->mib) ||
-        !read_number(call, "max_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->max_mib) ||
-        !read_number(call, "vcpus", 1, GUEST_VCPUS_MAX, &to->vcpus) ||
-        !read_start(call, &to->start) ||
-        !rpc_param_text(call, "on_crash", false, action, sizeof action))
+    uint64_t min_mib = rpc_number_or(call, "min_mib", UNSAID);
+    const char *action = rpc_text(call, "on_crash");
+    if (!read_number(call, "memory_mib", GUEST_MIB_MIN, &to->mib) ||
+        !read_number(call, "max_mib", GUEST_MIB_MIN, &to->max_mib) ||
+        !read_number(call, "vcpus", 1, &to->vcpus) || !read_start(call, &to->start))
         return false;
 
     to->min_mib = (uint32_t)min_mib;
@@ -313,10 +304,8 @@ static void check_shrinking(const struct hv_guest *g, const struct hv_descriptio
 static bool check_sizes(struct setting *s, const struct hv_guest *g,
                         const struct hv_description *desc, const struct guest_settings *to)
 {
+    bool force = rpc_flag(s->call, "force");
     struct provision_size size = {.vcpus = to->vcpus};
-    uint64_t force = 0;
-    if (!rpc_param_uint(s->call, "force", 1, &force))
-        return false;
 
     if (to->mib)
         check_shrinking(g, desc, to->mib, !force, &s->found);

@@ -212,10 +212,8 @@ static bool find_one(struct daemon *d, const char *text, struct handover_view *o
 
 void handover_do_show(struct daemon *d, struct rpc_call *call)
 {
+    const char *id = rpc_text(call, "id");
     struct handover_view v;
-    char id[64];
-    if (!rpc_param_text(call, "id", true, id, sizeof id))
-        return;
     if (!find_one(d, id, &v)) {
         rpc_error(call, VI_ENOTFOUND,
                   "there is no migration `%s`; `violin handover list` shows them", id);
@@ -246,11 +244,9 @@ static bool find_leaving(struct daemon *d, const char *text, struct handover_vie
 
 void handover_do_cancel(struct daemon *d, struct rpc_call *call)
 {
+    const char *guest = rpc_text(call, "guest");
     struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .why = PHRASE_CANCELLED};
     struct handover_view v;
-    char guest[DAEMON_NAME];
-    if (!rpc_param_text(call, "guest", true, guest, sizeof guest))
-        return;
 
     if (!find_leaving(d, guest, &v)) {
         rpc_error(call, VI_ENOTFOUND, "no guest `%s` is migrating from %s", guest, d->me.name);
@@ -273,12 +269,10 @@ static bool has_given_up(const struct handover_view *v)
 
 void handover_do_resolve(struct daemon *d, struct rpc_call *call)
 {
+    const char *id = rpc_text(call, "id");
+    const char *action = rpc_text(call, "action");
     struct handover_event ev = {.kind = HANDOVER_EV_RESOLVE};
     struct handover_view v;
-    char id[64], action[32];
-    if (!rpc_param_text(call, "id", true, id, sizeof id) ||
-        !rpc_param_text(call, "action", true, action, sizeof action))
-        return;
     if (strcmp(action, "keep-here") != 0 && strcmp(action, "give-up") != 0) {
         rpc_error(call, VI_EINVAL, "`%s` is not a decision: use `keep-here` or `give-up`", action);
         return;

@@ -8,8 +8,6 @@
 #include "peer/base/err.h"
 #include "peer/daemon/host/mode.h"
 
-#define LONGEST_S (366 * 86400) /* the longest pause, in seconds */
-
 void host_mode_open(struct daemon *d)
 {
     d->host->paused_until = store_number(d->store, "paused-until", 0);
@@ -48,9 +46,7 @@ void host_do_mode_get(struct daemon *d, struct rpc_call *call)
 
 void host_do_mode_set(struct daemon *d, struct rpc_call *call)
 {
-    char mode[16];
-    if (!rpc_param_text(call, "mode", true, mode, sizeof mode))
-        return;
+    const char *mode = rpc_text(call, "mode");
     if (strcmp(mode, "auto") != 0 && strcmp(mode, "observe") != 0) {
         rpc_error(call, VI_EINVAL, "`%s` is not a mode: use `observe` or `auto`", mode);
         return;
@@ -102,9 +98,7 @@ static void answer_mode(struct daemon *d, struct rpc_call *call)
 
 void host_do_pause(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t s = 3600;
-    if (!rpc_param_uint(call, "for_s", LONGEST_S, &s))
-        return;
+    uint64_t s = rpc_number_or(call, "for_s", 3600);
     set_pause(d, vi_clock_wall() + (vi_time)s * VI_SEC);
     daemon_record(d, EVENT_OF_MODE, d->me.name,
                   "paused for %llu s: the policy changes and migrates nothing",

@@ -172,7 +172,7 @@ void images_do_image_show(struct daemon *d, struct rpc_call *call)
     struct image_fetch_view v;
     struct image_file *here;
     struct fetching *f;
-    if (!rpc_param_text(call, "image", true, text, sizeof text))
+    if (!rpc_copy_text(call, "image", text, sizeof text))
         return;
     here = image_by_text(d, text, why, sizeof why);
     f = here ? image_getting(d, here->hash) : fetch_by_text(d, text);
@@ -271,7 +271,7 @@ void images_do_image_fetch(struct daemon *d, struct rpc_call *call)
     char text[IMAGE_PATH_MAX], why[200];
     uint8_t hash[IMAGE_HASH];
     struct image_file *f;
-    if (!rpc_param_text(call, "image", true, text, sizeof text))
+    if (!rpc_copy_text(call, "image", text, sizeof text))
         return;
     f = image_by_text(d, text, why, sizeof why);
     if (f && image_is_private(f))
@@ -294,7 +294,7 @@ void images_do_image_cancel(struct daemon *d, struct rpc_call *call)
 {
     char text[IMAGE_PATH_MAX];
     struct fetching *f;
-    if (!rpc_param_text(call, "image", true, text, sizeof text))
+    if (!rpc_copy_text(call, "image", text, sizeof text))
         return;
     f = fetch_by_text(d, text);
     if (!f || f->over) {
@@ -423,7 +423,7 @@ void images_do_image_remove(struct daemon *d, struct rpc_call *call)
     struct image_file *f;
     struct disk_job *j;
     const char *by;
-    if (!rpc_param_text(call, "image", true, text, sizeof text))
+    if (!rpc_copy_text(call, "image", text, sizeof text))
         return;
     f = image_by_text(d, text, why, sizeof why);
     if (f && only_a_name(d, f, text)) {
@@ -482,12 +482,12 @@ static bool name_can_be_taken(struct daemon *d, struct rpc_call *call, const cha
 
 void images_do_image_begin(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t size = rpc_number(call, "size");
     char why[200] = "the image's size, or the free space of this disk, isn't known";
-    uint64_t size = 0, available = 0;
+    uint64_t available = 0;
     char name[IMAGE_PATH_MAX];
     struct disk_job *j;
-    if (!rpc_param_uint(call, "size", UINT64_MAX, &size) ||
-        !rpc_param_text(call, "name", false, name, sizeof name) ||
+    if (!rpc_copy_text(call, "name", name, sizeof name) ||
         (name[0] && !name_can_be_taken(d, call, name)))
         return;
     if (size > IMAGE_SIZE_MAX) {
@@ -581,11 +581,11 @@ static bool own_file_name(const char *file)
 
 void images_do_image_add(struct daemon *d, struct rpc_call *call)
 {
+    const char *file = rpc_text(call, "file");
     struct images_daemon *im = d->images;
-    char file[32], name[IMAGE_NAME_MAX];
+    char name[IMAGE_NAME_MAX];
     struct taking *t;
-    if (!rpc_param_text(call, "file", true, file, sizeof file) ||
-        !rpc_param_text(call, "name", false, name, sizeof name))
+    if (!rpc_copy_text(call, "name", name, sizeof name))
         return;
     if (!own_file_name(file)) {
         rpc_error(call, VI_EINVAL, "`%.40s` is not a file that `image.begin` has named", file);

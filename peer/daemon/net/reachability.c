@@ -179,7 +179,7 @@ void net_do_reachability(struct daemon *d, struct rpc_call *call)
     struct row r;
     uint32_t n = 0;
     vi_time now = daemon_now();
-    if (!rpc_param_text(call, "peer", false, want, sizeof want))
+    if (!rpc_copy_text(call, "peer", want, sizeof want))
         return;
     while (next_row(d, &at, &r))
         n += is_asked(&r, want);

@@ -80,14 +80,13 @@ static struct announced *place_for(struct operations *all, const char *id)
 
 void operations_do_announce(struct daemon *d, struct rpc_call *call)
 {
+    bool over = rpc_flag(call, "over");
     const struct rpc_caller *by = rpc_caller(call);
     struct announced news = {.since = daemon_now()};
     struct vi_id host;
-    uint64_t over = 0;
-    if (!rpc_param_text(call, "id", true, news.id, sizeof news.id) ||
-        !rpc_param_text(call, "method", true, news.method, sizeof news.method) ||
-        !rpc_param_text(call, "subject", true, news.subject, sizeof news.subject) ||
-        !rpc_param_uint(call, "over", 1, &over))
+    if (!rpc_copy_text(call, "id", news.id, sizeof news.id) ||
+        !rpc_copy_text(call, "method", news.method, sizeof news.method) ||
+        !rpc_copy_text(call, "subject", news.subject, sizeof news.subject))
         return;
 
     if (!by || net_member_by_name(d, NULL, by->host, &host) ||

@@ -11,14 +11,12 @@
 
 #include "peer/base/err.h"
 
-#define CODE_MOST 1000
-
 void operations_do_attach(struct daemon *d, struct rpc_call *call)
 {
-    char method[DAEMON_NAME], subject[OPERATION_NAME];
+    const char *method = rpc_text(call, "method");
+    char subject[OPERATION_NAME];
     struct running *r;
-    if (!rpc_param_text(call, "method", true, method, sizeof method) ||
-        !rpc_param_text(call, "subject", true, subject, sizeof subject))
+    if (!rpc_copy_text(call, "subject", subject, sizeof subject))
         return;
 
     const struct operation_kind *kind = operation_attached_kind(method);
@@ -52,13 +50,14 @@ static void end(struct running *r, int err, const char *why)
 
 void operations_do_report(struct daemon *d, struct rpc_call *call)
 {
-    char id[DAEMON_NAME], host[OPERATION_NAME], why[OPERATION_TEXT];
-    uint64_t pct = 0, final = 0, over = 0, code = 0;
-    if (!rpc_param_text(call, "id", true, id, sizeof id) ||
-        !rpc_param_text(call, "host", false, host, sizeof host) ||
-        !rpc_param_text(call, "message", false, why, sizeof why) ||
-        !rpc_param_uint(call, "done_pct", 100, &pct) || !rpc_param_uint(call, "final", 1, &final) ||
-        !rpc_param_uint(call, "over", 1, &over) || !rpc_param_uint(call, "code", CODE_MOST, &code))
+    const char *id = rpc_text(call, "id");
+    uint64_t pct = rpc_number(call, "done_pct");
+    bool final = rpc_flag(call, "final");
+    bool over = rpc_flag(call, "over");
+    uint64_t code = rpc_number(call, "code");
+    char host[OPERATION_NAME], why[OPERATION_TEXT];
+    if (!rpc_copy_text(call, "host", host, sizeof host) ||
+        !rpc_copy_text(call, "message", why, sizeof why))
         return;
 
     struct running *r = operations_find(d, id);

@@ -10,10 +10,10 @@
 #include "peer/base/fields.h"
 #include "peer/daemon/core/audit.h"
 
-#define KEPT_FOR        (60 * VI_MIN)
-#define SETTLE_MAX      (10 * VI_SEC) /* until a peer that has started has heard the others */
-#define UNATTENDED_REST (2 * VI_SEC)  /* at most, between two looks at work that nobody waits for  \
-                                       */
+#define KEPT_FOR   (60 * VI_MIN)
+#define SETTLE_MAX (10 * VI_SEC) /* until a peer that has started has heard the others */
+/* At most, between two looks at work that nobody waits for. */
+#define UNATTENDED_REST (2 * VI_SEC)
 
 int operations_open(struct daemon *d, const struct rpc_entry *methods)
 {

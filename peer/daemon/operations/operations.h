@@ -44,4 +44,7 @@ void operations_do_cancel(struct daemon *d, struct rpc_call *call);
 void operations_do_attach(struct daemon *d, struct rpc_call *call);
 void operations_do_report(struct daemon *d, struct rpc_call *call);
 
+/* Of `timeout_s`. Another host's call stays for so long, even if its client has gone. */
+#define OPERATION_WAIT_MAX_S 600
+
 #endif

@@ -9,8 +9,7 @@
 
 #define WAIT_S      30
 #define RETRY_S     20
-#define WAIT_MAX_S  600 /* another host's call stays for so long, even if its client has gone */
-#define OWNED_MAX   8   /* of one environment's owner at a time */
+#define OWNED_MAX   8                    /* of one environment's owner at a time */
 #define READERS_MAX (OPERATIONS_MAX / 2) /* the rest is left to root */
 #define SLOW_ANSWER (20 * VI_SEC)
 
@@ -101,12 +100,9 @@ void operations_tell(struct running *r, vi_time now)
 
 void operations_do_retry(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t timeout_s = RETRY_S;
     (void)d;
-    if (!rpc_param_uint(call, "timeout_s", WAIT_MAX_S, &timeout_s))
-        return;
 
-    rpc_retry_next(call, (vi_time)timeout_s * VI_SEC);
+    rpc_retry_next(call, (vi_time)rpc_number_or(call, "timeout_s", RETRY_S) * VI_SEC);
     rpc_answer_nothing(call);
 }
 
@@ -176,14 +172,13 @@ static bool read_params(struct rpc_call *call, struct vi_reader *map)
 
 void operations_do_start(struct daemon *d, struct rpc_call *call)
 {
-    char method[DAEMON_NAME], id[DAEMON_NAME], host[VI_ID_TEXT] = "";
+    const char *method = rpc_text(call, "method");
+    bool disks = rpc_flag(call, "disks");
+    char id[DAEMON_NAME], host[VI_ID_TEXT] = "";
     const struct operation_kind *kind;
     struct vi_reader params;
     struct running *r;
-    uint64_t disks = 0;
-    if (!rpc_param_text(call, "method", true, method, sizeof method) ||
-        !rpc_param_text(call, "id", false, id, sizeof id) ||
-        !rpc_param_uint(call, "disks", 1, &disks) || !read_params(call, &params))
+    if (!rpc_copy_text(call, "id", id, sizeof id) || !read_params(call, &params))
         return;
 
     if (!(kind = operation_kind_of(method))) {
@@ -300,12 +295,10 @@ void operations_do_list(struct daemon *d, struct rpc_call *call)
 /* NULL: the call has its error, or has gone to the member that has the operation. */
 static struct running *find_meant(struct daemon *d, struct rpc_call *call, const char *method)
 {
+    const char *id = rpc_text(call, "id");
     struct vi_reader params = rpc_params(call);
     struct gossip_member m;
     struct running *r;
-    char id[DAEMON_NAME];
-    if (!rpc_param_text(call, "id", true, id, sizeof id))
-        return NULL;
 
     bool own = has_issued(&d->me.id, id);
     if (own && (r = operations_find(d, id)))
@@ -326,12 +319,11 @@ static struct running *find_meant(struct daemon *d, struct rpc_call *call, const
 
 void operations_do_wait(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t after = UINT64_MAX, timeout_s = WAIT_S;
+    uint64_t after = rpc_number_or(call, "after", UINT64_MAX);
+    uint64_t timeout_s = rpc_number_or(call, "timeout_s", WAIT_S);
     struct running *r;
     struct waiter *w;
-    if (!rpc_param_uint(call, "after", UINT64_MAX, &after) ||
-        !rpc_param_uint(call, "timeout_s", WAIT_MAX_S, &timeout_s) ||
-        !(r = find_meant(d, call, "operation.wait")) || !(w = rpc_state(call, sizeof *w)))
+    if (!(r = find_meant(d, call, "operation.wait")) || !(w = rpc_state(call, sizeof *w)))
         return;
 
     *w = (struct waiter){

@@ -292,9 +292,9 @@ static bool read_order(struct daemon *d, struct rpc_call *call, struct leftovers
     char hosts[HOSTS_MOST * OPERATION_NAME], *rest = hosts;
     struct vi_id id;
 
-    if (!rpc_param_text(call, "hosts", true, hosts, sizeof hosts) ||
-        !rpc_param_text(call, "kernel", true, is->kernel, sizeof is->kernel) ||
-        !rpc_param_text(call, "ramdisk", true, is->ramdisk, sizeof is->ramdisk))
+    if (!rpc_copy_text(call, "hosts", hosts, sizeof hosts) ||
+        !rpc_copy_text(call, "kernel", is->kernel, sizeof is->kernel) ||
+        !rpc_copy_text(call, "ramdisk", is->ramdisk, sizeof is->ramdisk))
         return false;
     if (!is_hash(is->kernel) || !is_hash(is->ramdisk))
         return rpc_refuse(call, VI_EINVAL, "`kernel` and `ramdisk` must be whole hashes");

@@ -63,8 +63,11 @@ static void ask_for_ticket(struct owner_request *q)
 void owner_do_console(struct daemon *d, struct rpc_call *call)
 {
     struct owner_request *q = owner_request_new(d, call);
-    if (q && rpc_param_uint(call, "position", INT64_MAX, &q->position))
-        owner_find_guest(q, ask_for_ticket);
+    if (!q)
+        return;
+    q->position = rpc_number(call, "position");
+
+    owner_find_guest(q, ask_for_ticket);
 }
 
 void owner_do_join(struct daemon *d, struct rpc_call *call)

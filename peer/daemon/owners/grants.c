@@ -116,8 +116,8 @@ static bool read_keys(struct granting *g, const char *text)
 static bool read_owner(struct granting *g)
 {
     char owner[DAEMON_NAME], *keys = g->keys;
-    if (!rpc_param_name(g->call, "owner", owner, sizeof owner) ||
-        !rpc_param_text(g->call, "ssh_keys", false, keys, sizeof g->keys))
+    if (!rpc_copy_text(g->call, "owner", owner, sizeof owner) ||
+        !rpc_copy_text(g->call, "ssh_keys", keys, sizeof g->keys))
         return false;
 
     if (owner[0] && !grant_owner_valid(owner))
@@ -143,23 +143,20 @@ static bool read_added_keys(struct granting *g)
 {
     char keys[sizeof g->keys];
 
-    return rpc_param_text(g->call, "added_keys", false, keys, sizeof keys) &&
+    return rpc_copy_text(g->call, "added_keys", keys, sizeof keys) &&
            (!keys[0] || read_keys(g, keys));
 }
 
-static bool read_limit(struct rpc_call *call, const char *key, uint32_t most, uint32_t *limit)
+/* A limit that the call doesn't name stays. */
+static void read_limit(struct rpc_call *call, const char *key, uint32_t *limit)
 {
-    uint64_t n = *limit;
-    if (!rpc_param_uint(call, key, most, &n))
-        return false;
-    *limit = (uint32_t)n;
-    return true;
+    *limit = (uint32_t)rpc_number_or(call, key, *limit);
 }
 
 static bool read_guests(struct granting *g)
 {
     char text[2 * sizeof g->included];
-    if (!rpc_param_name(g->call, "include", text, sizeof text))
+    if (!rpc_copy_text(g->call, "include", text, sizeof text))
         return false;
     if (!text[0])
         return true;
@@ -178,19 +175,18 @@ static bool read_guests(struct granting *g)
     return true;
 }
 
-static bool read_rights(struct granting *g)
+static void read_rights(struct granting *g)
 {
     uint32_t rebuild = g->is.may_rebuild;
-    if (!read_limit(g->call, "rebuild", 1, &rebuild))
-        return false;
+    read_limit(g->call, "rebuild", &rebuild);
 
     g->is.may_rebuild = rebuild;
-    return read_limit(g->call, "max_snapshots", GRANT_SNAPSHOTS_MAX, &g->is.max_snapshots);
+    read_limit(g->call, "max_snapshots", &g->is.max_snapshots);
 }
 
 static bool read_user_data(struct granting *g)
 {
-    if (!rpc_param_text(g->call, "user_data", false, g->user_data, sizeof g->user_data))
+    if (!rpc_copy_text(g->call, "user_data", g->user_data, sizeof g->user_data))
         return false;
 
     if (g->user_data[0])
@@ -383,13 +379,14 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
 
     *g = (struct granting){
         .d = d, .call = call, .env = e->def.id, .before = e->grant, .is = e->grant};
-    if (read_owner(g) && read_added_keys(g) && read_guests(g) && read_rights(g) &&
-        read_user_data(g) && read_limit(call, "max_guests", GRANT_GUESTS_MAX, &g->is.max_guests) &&
-        read_limit(call, "max_mib", UINT32_MAX, &g->is.max.memory_mib) &&
-        read_limit(call, "max_vcpus", GRANT_VCPUS_MAX, &g->is.max.vcpus) &&
-        read_limit(call, "max_disk_mib", UINT32_MAX, &g->is.max.disk_mib) &&
-        rpc_param_uint(call, "keep_guests", 1, &g->keeps_guests) &&
-        read_limit(call, "until", GRANT_UNTIL_MAX, &g->is.until) &&
+    g->keeps_guests = rpc_flag(call, "keep_guests");
+    read_limit(call, "max_guests", &g->is.max_guests);
+    read_limit(call, "max_mib", &g->is.max.memory_mib);
+    read_limit(call, "max_vcpus", &g->is.max.vcpus);
+    read_limit(call, "max_disk_mib", &g->is.max.disk_mib);
+    read_limit(call, "until", &g->is.until);
+    read_rights(g);
+    if (read_owner(g) && read_added_keys(g) && read_guests(g) && read_user_data(g) &&
         !remote_ask_roster(d, &(struct roster_question){.env = g->env}, on_roster, g))
         rpc_error(call, VI_EAGAIN, "too many questions are under way: try again in a moment");
 }

@@ -68,8 +68,9 @@ static void on_found(struct owner_request *q)
 void owner_do_remove(struct daemon *d, struct rpc_call *call)
 {
     struct owner_request *q = owner_request_new(d, call);
-    if (!q || !rpc_param_uint(call, "check", 1, &q->check))
+    if (!q)
         return;
+    q->check = rpc_flag(call, "check");
 
     if (envs_by_id(d, &q->is.env)->grant.may_rebuild)
         owner_find_guest(q, on_found);

@@ -16,7 +16,8 @@ struct owner_request *owner_request_new(struct daemon *d, struct rpc_call *call)
 
     *q = (struct owner_request){d, call, *(struct owner_session *)rpc_session(call),
                                 .entry = rpc_entry_of(call)};
-    return rpc_param_uint(call, "force", 1, &q->force) ? q : NULL;
+    q->force = rpc_flag(call, "force");
+    return q;
 }
 
 /* For a question to all hosts. False: the call has its error. */
@@ -100,7 +101,7 @@ static const struct env *keep_own(struct roster *r)
 static void ask_roster(struct owner_request *q, bool one_guest, void (*done)(struct roster *r))
 {
     struct roster_question question = {0};
-    if (!q || (one_guest && !rpc_param_text(q->call, "guest", true, question.name, ROSTER_NAME)))
+    if (!q || (one_guest && !rpc_copy_text(q->call, "guest", question.name, ROSTER_NAME)))
         return;
 
     if (one_guest && !question.name[0])
@@ -232,7 +233,7 @@ static void begin(struct owner_request *q, const uint64_t *guests)
         put_uint(&w, "guests", *guests);
     put_text_if_any(&w, "surplus_id", q->surplus_id);
     put_text_if_any(&w, "snapshot", q->snapshot);
-    if (q->force && strstr(q->entry->takes, "force"))
+    if (q->force && rpc_takes(q->entry, "force"))
         put_uint(&w, "force", 1);
     if (!strcmp(method, "guest.start"))
         put_uint(&w, "anywhere", 1);
@@ -264,10 +265,9 @@ void owner_do_env(struct daemon *d, struct rpc_call *call)
 
 void owner_do_resize(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t guests = rpc_number_or(call, "guests", UINT64_MAX);
     struct owner_request *q = owner_request_new(d, call);
-    uint64_t guests = UINT64_MAX;
-    if (!q || !rpc_param_uint(call, "guests", UINT32_MAX, &guests) ||
-        !rpc_param_text(call, "surplus_id", false, q->surplus_id, sizeof q->surplus_id))
+    if (!q || !rpc_copy_text(call, "surplus_id", q->surplus_id, sizeof q->surplus_id))
         return;
 
     unsigned most = envs_by_id(d, &q->is.env)->grant.max_guests;
@@ -327,13 +327,12 @@ static void on_waited(void *arg, int err, const void *bytes, size_t len)
 
 void owner_do_wait(struct daemon *d, struct rpc_call *call)
 {
+    const char *id = rpc_text(call, "id");
+    uint64_t after = rpc_number_or(call, "after", UINT64_MAX);
     struct owner_request *q = owner_request_new(d, call);
-    uint64_t after = UINT64_MAX;
     uint8_t params[OWNER_PARAMS];
     struct vi_writer w;
-    char id[DAEMON_NAME];
-    if (!q || !rpc_param_text(call, "id", true, id, sizeof id) ||
-        !rpc_param_uint(call, "after", UINT64_MAX, &after))
+    if (!q)
         return;
     if (!operations_is_owned(d, id, &q->is.env)) {
         rpc_error(call, VI_EAUTH, "you have no such operation");
@@ -383,12 +382,12 @@ static void on_usage(void *arg, int err, const void *bytes, size_t len)
 
 void owner_do_usage(struct daemon *d, struct rpc_call *call)
 {
+    const char *since = rpc_text(call, "since");
+    const char *until = rpc_text(call, "until");
     struct owner_request *q = owner_request_new(d, call);
-    char since[16], until[16];
     uint8_t params[OWNER_PARAMS];
     struct vi_writer w;
-    if (!q || !rpc_param_text(call, "since", false, since, sizeof since) ||
-        !rpc_param_text(call, "until", false, until, sizeof until) || !take_place(q))
+    if (!q || !take_place(q))
         return;
 
     vi_writer_init(&w, params, sizeof params);

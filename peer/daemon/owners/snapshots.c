@@ -30,7 +30,7 @@ static struct owner_request *read_request(struct daemon *d, struct rpc_call *cal
         rpc_error(call, VI_EAUTH, "your grant allows no snapshots: ask the operator");
         return NULL;
     }
-    if (named && !rpc_param_text(call, "snapshot", true, name, sizeof name))
+    if (named && !rpc_copy_text(call, "snapshot", name, sizeof name))
         return NULL;
     if (named && (!snap_name_ok(name) || strlen(name) > NAME_MOST)) {
         rpc_error(call, VI_EINVAL,

@@ -8,6 +8,7 @@
 
 #include "peer/base/text.h"
 #include "peer/daemon/operations/operations.h"
+#include "peer/daemon/core/rpc_takes.h"
 
 /* ---- logging in ---- */
 
@@ -46,7 +47,7 @@ static bool read_key(struct rpc_call *call, uint8_t key[GRANT_KEY_SIZE])
 {
     char text[2 * GRANT_KEY_SIZE + 1];
     size_t len;
-    if (!rpc_param_text(call, "key", true, text, sizeof text))
+    if (!rpc_copy_text(call, "key", text, sizeof text))
         return false;
 
     if (sodium_hex2bin(key, GRANT_KEY_SIZE, text, strlen(text), NULL, &len, NULL) ||
@@ -79,13 +80,13 @@ static void welcome(struct rpc_call *call, const struct env *e)
 
 static void do_login(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME], names[400] = "", fingerprint[FINGERPRINT_TEXT];
+    const char *name = rpc_text(call, "name");
+    char names[400] = "", fingerprint[FINGERPRINT_TEXT];
     struct owner_session s = {0}, *session = rpc_session(call);
     struct rpc_caller by = {.host = ""};
 
     *session = s;
-    if (!read_key(call, s.key) || !rpc_param_text(call, "name", false, name, sizeof name) ||
-        !rpc_param_text(call, "address", false, by.address, sizeof by.address))
+    if (!read_key(call, s.key) || !rpc_copy_text(call, "address", by.address, sizeof by.address))
         return;
 
     unsigned n = find_envs(d, &s, name, names, sizeof names);
@@ -113,26 +114,29 @@ static void do_login(struct daemon *d, struct rpc_call *call)
 
 /* What has no row is refused. After the end date, so is what CHANGES. */
 const struct rpc_entry owner_methods[] = {
-    {"owner.key", do_key, RPC_READ, "key"},
-    {"owner.login", do_login, RPC_READ, "key name address"},
-    {"retry", operations_do_retry, RPC_READ, "timeout_s"},
-    {"env.show", owner_do_show, RPC_READ, "name"},
-    {"locate", owner_do_locate, CHANGES, "guest"}, /* a console waits by it */
-    {"usage", owner_do_usage, RPC_READ, "env since until"},
-    {"operation.wait", owner_do_wait, RPC_READ, "id after"},
-    {"env.resize", owner_do_resize, CHANGES, "env guests force surplus_id"},
-    {"env.start", owner_do_env, CHANGES, "name"},
-    {"env.stop", owner_do_env, CHANGES, "name force"},
-    {"guest.start", owner_do_guest, CHANGES, "guest"},
-    {"guest.stop", owner_do_guest, CHANGES, "guest force"},
-    {"guest.reboot", owner_do_guest, CHANGES, "guest"},
-    {"guest.remove", owner_do_remove, CHANGES, "guest check"},
-    {"guest.snapshots", owner_do_snapshots, RPC_READ, "guest"},
-    {"guest.snapshot", owner_do_snapshot, CHANGES, "guest snapshot"},
-    {"guest.snapshot.remove", owner_do_snapshot, CHANGES, "guest snapshot"},
-    {"guest.rollback", owner_do_snapshot, CHANGES, "guest snapshot"},
-    {"guest.console", owner_do_console, CHANGES, "guest position"},
-    {"console.join", owner_do_join, CHANGES, "host ticket"},
+    {"owner.key", do_key, RPC_READ, TAKES(NEEDED("key"))},
+    {"owner.login", do_login, RPC_READ, TAKES(NEEDED("key"), TEXT("name"), TEXT("address"))},
+    {"retry", operations_do_retry, RPC_READ, TAKES(NUMBER("timeout_s", OPERATION_WAIT_MAX_S))},
+    {"env.show", owner_do_show, RPC_READ, TAKES(TEXT("name"))},
+    {"locate", owner_do_locate, CHANGES, TAKES(NEEDED("guest"))}, /* a console waits by it */
+    {"usage", owner_do_usage, RPC_READ, TAKES(TEXT("env"), TEXT("since"), TEXT("until"))},
+    {"operation.wait", owner_do_wait, RPC_READ, TAKES(NEEDED("id"), NUMBER("after", UINT64_MAX))},
+    {"env.resize", owner_do_resize, CHANGES,
+     TAKES(TEXT("env"), NUMBER("guests", UINT32_MAX), FLAG("force"), TEXT("surplus_id"))},
+    {"env.start", owner_do_env, CHANGES, TAKES(TEXT("name"))},
+    {"env.stop", owner_do_env, CHANGES, TAKES(TEXT("name"), FLAG("force"))},
+    {"guest.start", owner_do_guest, CHANGES, TAKES(NEEDED("guest"))},
+    {"guest.stop", owner_do_guest, CHANGES, TAKES(NEEDED("guest"), FLAG("force"))},
+    {"guest.reboot", owner_do_guest, CHANGES, TAKES(NEEDED("guest"))},
+    {"guest.remove", owner_do_remove, CHANGES, TAKES(NEEDED("guest"), FLAG("check"))},
+    {"guest.snapshots", owner_do_snapshots, RPC_READ, TAKES(NEEDED("guest"))},
+    {"guest.snapshot", owner_do_snapshot, CHANGES, TAKES(NEEDED("guest"), NEEDED("snapshot"))},
+    {"guest.snapshot.remove", owner_do_snapshot, CHANGES,
+     TAKES(NEEDED("guest"), NEEDED("snapshot"))},
+    {"guest.rollback", owner_do_snapshot, CHANGES, TAKES(NEEDED("guest"), NEEDED("snapshot"))},
+    {"guest.console", owner_do_console, CHANGES,
+     TAKES(NEEDED("guest"), NUMBER("position", INT64_MAX))},
+    {"console.join", owner_do_join, CHANGES, TAKES(NEEDED("host"), NEEDED("ticket"))},
     {.name = NULL}};
 
 static bool names_another(struct rpc_call *call, const char *key, const struct env *e)

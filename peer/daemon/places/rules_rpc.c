@@ -81,9 +81,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const char *name)
 
 void places_do_env_rules(struct daemon *d, struct rpc_call *call)
 {
-    char name[128];
-    if (rpc_param_text(call, "name", true, name, sizeof name))
-        answer(d, call, name);
+    answer(d, call, rpc_text(call, "name"));
 }
 
 /* ---- a new rule: first its guests are found ---- */
@@ -304,14 +302,13 @@ static int read_rule(struct making *m, const char *kind, const char *host, char 
 
 void places_do_env_rule(struct daemon *d, struct rpc_call *call)
 {
-    char name[128], kind[16], host[128], why[300] = "";
+    const char *name = rpc_text(call, "name");
+    const char *kind = rpc_text(call, "kind");
+    const char *host = rpc_text(call, "host");
+    char why[300] = "";
     struct making *m;
     const struct env *e;
     int err;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, "kind", true, kind, sizeof kind) ||
-        !rpc_param_text(call, "host", false, host, sizeof host))
-        return;
     e = envs_by_name(d, name);
     m = e ? gather_new(d->gathers, &names_gathering) : NULL;
     if (!m) {
@@ -345,25 +342,20 @@ void places_do_env_rule(struct daemon *d, struct rpc_call *call)
 
 void places_do_env_rule_remove(struct daemon *d, struct rpc_call *call)
 {
-    char name[128], why[300] = "";
-    uint64_t number = 0;
+    const char *name = rpc_text(call, "name");
+    char why[300] = "";
     int err;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, "number", ENV_RULES, &number))
-        return;
-    err = places_rules_remove(d, name, (unsigned)number, why, sizeof why);
+    err = places_rules_remove(d, name, (unsigned)rpc_number(call, "number"), why, sizeof why);
     if (!rpc_failed(call, err, why))
         answer(d, call, name);
 }
 
 void places_do_env_priority(struct daemon *d, struct rpc_call *call)
 {
-    char name[128], why[300] = "";
-    uint64_t priority = ENV_PRIORITY;
+    const char *name = rpc_text(call, "name");
+    uint64_t priority = rpc_number_or(call, "priority", ENV_PRIORITY);
+    char why[300] = "";
     int err;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority))
-        return;
     err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
     if (!rpc_failed(call, err, why))
         answer(d, call, name);

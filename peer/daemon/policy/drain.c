@@ -463,14 +463,11 @@ static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id 
 
 static void ordered(struct daemon *d, struct rpc_call *call, const struct drainword_order *o)
 {
+    const char *host = rpc_text(call, "host");
+    bool with_left = rpc_flag(call, "left");
     static struct drainword w, left;
-    char host[DAEMON_NAME];
     struct vi_id id;
     const char *name;
-    uint64_t with_left = 0;
-    if (!rpc_param_name(call, "host", host, sizeof host) ||
-        !rpc_param_uint(call, "left", 1, &with_left))
-        return;
     name = strncmp(host, "host:", 5) ? host : host + 5;
     if (name[0] && strcmp(name, d->me.name) != 0) {
         if (net_member_by_name(d, call, name, &id))
@@ -488,13 +485,10 @@ static void ordered(struct daemon *d, struct rpc_call *call, const struct drainw
 
 void policy_do_drain(struct daemon *d, struct rpc_call *call)
 {
+    bool within = rpc_flag(call, "within");
     struct drainword_order o = {.what = DRAIN_BEGIN};
-    uint64_t deadline = 0, within = 0;
-    if (!rpc_param_uint(call, "deadline_s", DRAINWORD_MOST_S, &deadline) ||
-        !rpc_param_uint(call, "within", 1, &within))
-        return;
-    o.deadline_s = (uint32_t)deadline;
-    o.within = within == 1;
+    o.deadline_s = (uint32_t)rpc_number(call, "deadline_s");
+    o.within = within;
     ordered(d, call, &o);
 }
 

@@ -232,19 +232,16 @@ static bool may_begin(struct daemon *d, struct rpc_call *call, const struct vi_i
 
 void policy_do_migrate(struct daemon *d, struct rpc_call *call)
 {
-    char name[128], host[128];
+    const char *name = rpc_text(call, "guest");
+    const char *host = rpc_text(call, "host");
+    bool force = rpc_flag(call, "force");
+    bool salvage = rpc_flag(call, "salvage");
+    bool drops = rpc_flag(call, "drop_snapshots");
+    uint64_t max_pause_ms = rpc_number_or(call, "max_pause_ms", UINT64_MAX);
     const struct hv_guest *g;
     const struct kept_guest *off;
     struct vi_id peer;
     struct policy_choosing c;
-    uint64_t force = 0, salvage = 0, drops = 0, max_pause_ms = UINT64_MAX;
-    if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
-        !rpc_param_name(call, "host", host, sizeof host) ||
-        !rpc_param_uint(call, "force", 1, &force) ||
-        !rpc_param_uint(call, "salvage", 1, &salvage) ||
-        !rpc_param_uint(call, "drop_snapshots", 1, &drops) ||
-        !rpc_param_uint(call, "max_pause_ms", ENV_PAUSE_MS_MAX, &max_pause_ms))
-        return;
     g = host_guest_named(d, name);
     if (!g && host_guests_unknown(d)) {
         rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));

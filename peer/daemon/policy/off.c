@@ -486,13 +486,10 @@ void policy_off_migrate(struct daemon *d, const struct policy_choosing *c, const
 
 void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME];
-    uint64_t anywhere = 0, is_new = 0;
-    if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
-        !rpc_param_uint(call, "anywhere", 1, &anywhere) || !rpc_param_uint(call, "new", 1, &is_new))
-        return;
+    const char *name = rpc_text(call, "guest");
+    bool is_new = rpc_flag(call, "new");
 
-    const struct kept_guest *g = anywhere ? guests_unlisted_named(d, name) : NULL;
+    const struct kept_guest *g = rpc_flag(call, "anywhere") ? guests_unlisted_named(d, name) : NULL;
     bool lacks_vlans = g && strstr(g->why, GUEST_LACKS_VLANS); /* only a start here reads a yes */
     if (!g || lacks_vlans || guest_status(d->keeper, &g->is.uuid).state != STATUS_OFF ||
         guest_may_be_recovered(g, daemon_now()) || host_pinned(d, &g->is.uuid, g->is.name) ||

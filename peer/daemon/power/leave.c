@@ -12,7 +12,6 @@
 
 #define EVERY    (1 * VI_SEC)
 #define WITHIN_S 300
-#define MOST_S   86400
 /* The load of other hosts that we know is some seconds old, and a host takes only a few guests at a
  * time. A migration that is called off frees memory there, too. */
 #define HOPE (15 * VI_SEC)
@@ -260,15 +259,11 @@ static bool is_clear(const struct daemon *d, unsigned here)
 void power_do_leave(struct daemon *d, struct rpc_call *call)
 {
     vi_time now = daemon_now();
-    uint64_t within_s = WITHIN_S;
     unsigned here = 0;
     bool needed;
 
-    if (!rpc_param_uint(call, "within_s", MOST_S, &within_s))
-        return;
-
     if (!d->power->leaving)
-        begin(d, now, within_s);
+        begin(d, now, rpc_number_or(call, "within_s", WITHIN_S));
     needed = !d->power->may_leave(d) && now < d->power->time.until;
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         here += is_leaving(d, &host_guests(d)->guest[i]);

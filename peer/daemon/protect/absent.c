@@ -247,14 +247,12 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct survive
 
 void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME], doubt[DOUBT];
+    const char *name = rpc_text(call, "guest");
+    bool yes = rpc_flag(call, "yes");
+    char doubt[DOUBT];
     struct survive_view v;
-    uint64_t yes = 0;
     int err;
 
-    if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
-        !rpc_param_uint(call, "yes", 1, &yes))
-        return;
     if (!find_named(d, name, &v)) {
         policy_do_guest_start(d, call);
         return;
@@ -283,11 +281,8 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
 
 void protect_do_guest_stop(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME];
+    const char *name = rpc_text(call, "guest");
     struct survive_view v;
-
-    if (!rpc_param_text(call, "guest", true, name, sizeof name))
-        return;
 
     bool is_ordered = find_named(d, name, &v) && v.ordered && !is_there(d, &v.entry->owner.host);
     if (is_ordered && !host_guest(d, &v.entry->guest))
@@ -299,13 +294,9 @@ void protect_do_guest_stop(struct daemon *d, struct rpc_call *call)
 
 void protect_do_guest_show(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME];
     struct survive_view v;
 
-    if (!rpc_param_text(call, "guest", true, name, sizeof name))
-        return;
-
-    if (find_named(d, name, &v))
+    if (find_named(d, rpc_text(call, "guest"), &v))
         answer(d, call, &v, is_starting(d, &v));
     else
         guests_do_show(d, call);

@@ -82,11 +82,11 @@ bool provision_cloud_read(struct rpc_call *call, const struct provision_spec *s,
 {
     char dns[SEED_DNS * (SEED_ADDRESS + 1)];
 
-    if ((!t->keys[0] && !rpc_param_text(call, "ssh_keys", false, t->keys, sizeof t->keys)) ||
+    if ((!t->keys[0] && !rpc_copy_text(call, "ssh_keys", t->keys, sizeof t->keys)) ||
         (!t->user_data[0] &&
-         !rpc_param_text(call, "user_data", false, t->user_data, sizeof t->user_data)) ||
-        !rpc_param_text(call, "gateway", false, t->gateway, sizeof t->gateway) ||
-        !rpc_param_text(call, "dns", false, dns, sizeof dns))
+         !rpc_copy_text(call, "user_data", t->user_data, sizeof t->user_data)) ||
+        !rpc_copy_text(call, "gateway", t->gateway, sizeof t->gateway) ||
+        !rpc_copy_text(call, "dns", dns, sizeof dns))
         return false;
 
     const char *fault = split_dns(t, dns) ? order_fault(s, t) : SEED_DNS_FAULT;

@@ -126,14 +126,12 @@ static int resize(struct daemon *d, const struct env *e, const struct vi_id *job
 
 void provision_do_env_resize(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t guests = UINT64_MAX, force = 0;
-    char name[DAEMON_NAME], surplus[DAEMON_NAME], why[300] = "";
+    const char *name = rpc_text(call, "env");
+    uint64_t guests = rpc_number_or(call, "guests", UINT64_MAX);
+    const char *surplus = rpc_text(call, "surplus_id");
+    bool force = rpc_flag(call, "force");
+    char why[300] = "";
     struct vi_id job, confirmed = {0};
-    if (!rpc_param_text(call, "env", true, name, sizeof name) ||
-        !rpc_param_uint(call, "guests", PROVISION_GUESTS, &guests) ||
-        !rpc_param_text(call, "surplus_id", false, surplus, sizeof surplus) ||
-        !rpc_param_uint(call, "force", 1, &force))
-        return;
 
     const struct env *e = envs_by_name(d, name);
     vi_rng_id(&d->rng, &job);

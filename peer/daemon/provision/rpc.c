@@ -146,7 +146,7 @@ static bool read_actions(struct rpc_call *call, struct provision_spec *s)
     enum hv_action *to[] = {&s->on_poweroff, &s->on_reboot, &s->on_crash};
     for (unsigned i = 0; i < 3; i++) {
         char text[16];
-        if (!rpc_param_text(call, of[i].key, false, text, sizeof text))
+        if (!rpc_copy_text(call, of[i].key, text, sizeof text))
             return false;
         if (!read_action(text, of[i].otherwise, to[i]))
             return rpc_refuse(call, VI_EINVAL,
@@ -159,17 +159,14 @@ static bool read_actions(struct rpc_call *call, struct provision_spec *s)
 
 static bool read_sizes(struct rpc_call *call, struct provision_spec *s)
 {
-    uint64_t memory = 256, most = 0, vcpus = 1, weight = 256;
-    if (!rpc_param_uint(call, "memory_mib", UINT32_MAX, &memory) ||
-        !rpc_param_uint(call, "max_mib", UINT32_MAX, &most) ||
-        !rpc_param_uint(call, "vcpus", 128, &vcpus) ||
-        !rpc_param_uint(call, "weight", 65535, &weight))
-        return false;
+    uint64_t memory = rpc_number_or(call, "memory_mib", 256);
+    uint64_t most = rpc_number(call, "max_mib");
+    uint64_t weight = rpc_number_or(call, "weight", 256);
     s->kb = memory * 1024;
     /* An HVM guest without a balloon driver crashes when it uses more than its memory. */
     s->max_kb = (most ? most : s->hvm ? memory : 2 * memory) * 1024;
     s->usual_max = !most;
-    s->vcpus = (uint32_t)vcpus;
+    s->vcpus = (uint32_t)rpc_number_or(call, "vcpus", 1);
     s->weight = (uint32_t)weight;
     return true;
 }
@@ -177,11 +174,9 @@ static bool read_sizes(struct rpc_call *call, struct provision_spec *s)
 /* The disks are read already. */
 static bool read_boot(struct rpc_call *call, struct making *m)
 {
+    const char *type = rpc_text(call, "type");
+    const char *firmware = rpc_text(call, "firmware");
     struct provision_spec *s = &m->spec;
-    char type[8], firmware[8];
-    if (!rpc_param_text(call, "type", false, type, sizeof type) ||
-        !rpc_param_text(call, "firmware", false, firmware, sizeof firmware))
-        return false;
 
     s->uefi = !strcmp(firmware, "uefi");
     if (firmware[0] && !s->uefi && strcmp(firmware, "bios") != 0)
@@ -193,9 +188,10 @@ static bool read_boot(struct rpc_call *call, struct making *m)
         return rpc_refuse(call, VI_EINVAL, "`%s` is not a type of guests: use `pvh` or `hvm`",
                           type);
 
-    if (!rpc_param_text(call, "kernel", !s->hvm && !s->cloud, m->file[0], FILE_TEXT) ||
-        !rpc_param_text(call, "ramdisk", false, m->file[1], FILE_TEXT) ||
-        !rpc_param_text(call, "cmdline", false, s->cmdline, sizeof s->cmdline))
+    if ((!s->hvm && !s->cloud && !rpc_require(call, "kernel")) ||
+        !rpc_copy_text(call, "kernel", m->file[0], FILE_TEXT) ||
+        !rpc_copy_text(call, "ramdisk", m->file[1], FILE_TEXT) ||
+        !rpc_copy_text(call, "cmdline", s->cmdline, sizeof s->cmdline))
         return false;
     if (s->cloud && m->file[0][0])
         return rpc_refuse(call, VI_EINVAL,
@@ -208,9 +204,9 @@ static bool read_boot(struct rpc_call *call, struct making *m)
 static bool read_files(struct rpc_call *call, struct making *m)
 {
     char images[GUEST_DISKS * FILE_TEXT], disks[GUEST_DISKS * (FILE_TEXT + 16)], net[40];
-    if (!rpc_param_text(call, "images", false, images, sizeof images) ||
-        !rpc_param_text(call, "disks", false, disks, sizeof disks) ||
-        !rpc_param_text(call, "network", false, net, sizeof net))
+    if (!rpc_copy_text(call, "images", images, sizeof images) ||
+        !rpc_copy_text(call, "disks", disks, sizeof disks) ||
+        !rpc_copy_text(call, "network", net, sizeof net))
         return false;
     if (!split_images(m, images))
         return rpc_refuse(
@@ -279,23 +275,11 @@ static bool read_rules(struct making *m)
 static bool read_params(struct making *m)
 {
     struct rpc_call *call = m->call;
-    char head_host[128], name[128], why[PROVISION_WHY];
-    uint64_t guests = 0, first = 1, head = 0, add = 0, check = 0, shares = 100, strict = 0,
-             spread = 0, priority = ENV_PRIORITY;
-    m->run_time_s = ENV_RUN_TIME_STAYS;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, "run_time_s", ENV_RUN_TIME_MAX, &m->run_time_s) ||
-        !rpc_param_uint(call, "guests", PROVISION_GUESTS, &guests) ||
-        !rpc_param_uint(call, "first", PROVISION_GUESTS, &first) ||
-        !rpc_param_uint(call, "head", 1, &head) ||
-        !rpc_param_text(call, "head_host", false, head_host, sizeof head_host) ||
-        !rpc_param_uint(call, "add", 1, &add) || !rpc_param_uint(call, "check", 1, &check) ||
-        !rpc_param_uint(call, "shares", ENV_SHARES_MAX, &shares) ||
-        !rpc_param_uint(call, "strict", 1, &strict) ||
-        !rpc_param_uint(call, "spread", 1, &spread) ||
-        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority) || !read_files(call, m) ||
-        !read_boot(call, m) || !read_sizes(call, &m->spec) || !read_actions(call, &m->spec) ||
-        !federation_param_allow(m->d, call, &m->allowed) ||
+    const char *name = rpc_text(call, "name"), *head_host = rpc_text(call, "head_host");
+    char why[PROVISION_WHY];
+
+    if (!read_files(call, m) || !read_boot(call, m) || !read_sizes(call, &m->spec) ||
+        !read_actions(call, &m->spec) || !federation_param_allow(m->d, call, &m->allowed) ||
         !provision_find_head_host(m->d, call, head_host, &m->head_host))
         return false;
     if (!env_name_valid(name))
@@ -305,19 +289,20 @@ static bool read_params(struct making *m)
             "and '-', beginning with a letter or digit",
             name, ENV_NAME_MAX - 1);
     memcpy(m->name, name, strlen(name) + 1);
-    m->guests = (unsigned)guests;
-    m->first = (unsigned)first;
-    m->head = head == 1;
-    m->add = add == 1;
-    m->check = check == 1;
-    m->shares = (unsigned)shares;
-    m->strict = strict == 1;
-    m->spec.spread = spread == 1;
-    m->priority = (unsigned)priority;
+    m->run_time_s = rpc_number_or(call, "run_time_s", ENV_RUN_TIME_STAYS);
+    m->guests = (unsigned)rpc_number(call, "guests");
+    m->first = (unsigned)rpc_number_or(call, "first", 1);
+    m->head = rpc_flag(call, "head");
+    m->add = rpc_flag(call, "add");
+    m->check = rpc_flag(call, "check");
+    m->shares = (unsigned)rpc_number_or(call, "shares", 100);
+    m->strict = rpc_flag(call, "strict");
+    m->spec.spread = rpc_flag(call, "spread");
+    m->priority = (unsigned)rpc_number_or(call, "priority", ENV_PRIORITY);
     if (check_spec(m, why, sizeof why))
         return rpc_refuse(call, VI_EINVAL, "%s", why);
 
-    bool changes_env = spread || m->allowed.n || (!add && priority != ENV_PRIORITY) ||
+    bool changes_env = m->spec.spread || m->allowed.n || (!m->add && m->priority != ENV_PRIORITY) ||
                        m->run_time_s != ENV_RUN_TIME_STAYS;
     if (changes_env && !m->look && net_check_operate(m->d, why, sizeof why))
         return rpc_refuse(call, VI_EAUTH, "%s", why);
@@ -720,11 +705,10 @@ static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
 
 static bool read_single(struct making *m)
 {
+    bool check = rpc_flag(m->call, "check");
     char why[PROVISION_WHY] = "";
-    uint64_t check = 0;
 
-    if (!rpc_param_uint(m->call, "check", 1, &check) || !read_files(m->call, m) ||
-        !read_boot(m->call, m) || !read_sizes(m->call, &m->spec) ||
+    if (!read_files(m->call, m) || !read_boot(m->call, m) || !read_sizes(m->call, &m->spec) ||
         !read_actions(m->call, &m->spec))
         return false;
 

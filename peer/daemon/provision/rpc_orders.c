@@ -48,22 +48,16 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
 
 static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
 {
-    char name[128];
-    uint64_t force = 0;
-
-    if (rpc_param_text(call, "name", true, name, sizeof name) &&
-        rpc_param_uint(call, "force", 1, &force))
-        order(d, call, name, kind, force == 1, 0);
+    order(d, call, rpc_text(call, "name"), kind, rpc_flag(call, "force"), 0);
 }
 
 void provision_do_env_start(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t run_time_s = rpc_number_or(call, "run_time_s", ENV_RUN_TIME_STAYS);
     struct env *e = envs_named(d, call);
-    uint64_t run_time_s = ENV_RUN_TIME_STAYS;
     char why[300] = "";
 
-    if (e && rpc_param_uint(call, "run_time_s", ENV_RUN_TIME_MAX, &run_time_s) &&
-        !rpc_failed(call, envs_set_run_time(d, e, run_time_s, why, sizeof why), why))
+    if (e && !rpc_failed(call, envs_set_run_time(d, e, run_time_s, why, sizeof why), why))
         by_name(d, call, PROVISION_START);
 }
 
@@ -74,12 +68,9 @@ void provision_do_env_stop(struct daemon *d, struct rpc_call *call)
 
 void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
 {
-    char name[128];
-    uint64_t force = 0, least = 0;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, "force", 1, &force) ||
-        !rpc_param_uint(call, "from", PROVISION_GUESTS + 1, &least))
-        return;
+    const char *name = rpc_text(call, "name");
+    bool force = rpc_flag(call, "force");
+    uint64_t least = rpc_number(call, "from");
 
     /* The operator's file doesn't follow the owner's `resize`. */
     const char *owner = envs_owner(envs_by_name(d, name));
@@ -91,7 +82,7 @@ void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
                   "raise `guests`, or use `--force` to delete them with their disks",
                   name, owner);
     else
-        order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least);
+        order(d, call, name, PROVISION_REMOVE, force, (unsigned)least);
 }
 
 void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force)

@@ -184,11 +184,9 @@ void provision_do_env_jobs(struct daemon *d, struct rpc_call *call)
 
 void provision_do_env_job(struct daemon *d, struct rpc_call *call)
 {
+    const char *text = rpc_text(call, "id");
     static struct provision_job_view v;
     struct vi_id id;
-    char text[64];
-    if (!rpc_param_text(call, "id", true, text, sizeof text))
-        return;
     if (vi_id_parse(&id, text) || !provision_find_job(d->provision->core, &id, &v)) {
         rpc_error(call, VI_ENOTFOUND,
                   "there is no job `%s`, or it ended long ago; `violin env jobs` shows them", text);
@@ -202,10 +200,8 @@ void provision_do_env_job(struct daemon *d, struct rpc_call *call)
 
 void provision_do_env_job_cancel(struct daemon *d, struct rpc_call *call)
 {
+    const char *text = rpc_text(call, "id");
     struct vi_id id;
-    char text[64];
-    if (!rpc_param_text(call, "id", true, text, sizeof text))
-        return;
 
     int err = vi_id_parse(&id, text) ? VI_EINVAL
                                      : provision_cancel(d->provision->core, daemon_now(), &id);

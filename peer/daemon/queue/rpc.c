@@ -102,7 +102,7 @@ static void answer_without_jobs(struct rpc_call *call)
 
 static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id *to)
 {
-    static const struct rpc_entry method = {"queue", queue_do_list, RPC_READ, "here"};
+    const struct rpc_entry method = {"queue", queue_do_list, RPC_READ, .takes = NULL};
     uint8_t params[16];
     struct vi_writer w;
 
@@ -114,10 +114,8 @@ static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id 
 
 void queue_do_list(struct daemon *d, struct rpc_call *call)
 {
+    bool here = rpc_flag(call, "here");
     const struct vi_id *representative = federation_representative(d);
-    uint64_t here = 0;
-    if (!rpc_param_uint(call, "here", 1, &here))
-        return;
 
     if (!knows_a_job(d))
         answer_without_jobs(call);

@@ -119,11 +119,12 @@ static bool create(struct daemon *d, struct rpc_call *call, const struct env_def
 
 void recovery_do_adopt(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME], as[DAEMON_NAME], bridge[ENV_BRIDGE_MAX];
+    const char *name = rpc_text(call, "name");
+    const char *as = rpc_text(call, "as");
+    char bridge[ENV_BRIDGE_MAX];
     struct env_definition former;
 
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_name(call, "as", as, sizeof as) || envs_refuse_ambiguous(d, call, name))
+    if (envs_refuse_ambiguous(d, call, name))
         return;
     if (!find_definition(d, name, &former)) {
         rpc_error(call, VI_ENOTFOUND,

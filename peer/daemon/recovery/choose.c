@@ -209,15 +209,14 @@ static bool check_order(const struct choosing *o, const struct env *e)
 
 void recovery_do_choose(struct daemon *d, struct rpc_call *call)
 {
+    bool here = rpc_flag(call, "here");
     struct choosing *o = rpc_state(call, sizeof *o);
-    uint64_t here = 0;
 
-    if (!o || !rpc_param_text(call, "name", true, o->name, sizeof o->name) ||
-        !rpc_param_text(call, "choice", true, o->choice, sizeof o->choice) ||
-        !rpc_param_uint(call, "here", 1, &here) ||
-        !rpc_param_uint(call, "epoch", INT64_MAX, &o->epoch) ||
-        !rpc_param_name(call, "domain", o->domain, sizeof o->domain))
+    if (!o || !rpc_copy_text(call, "name", o->name, sizeof o->name) ||
+        !rpc_copy_text(call, "choice", o->choice, sizeof o->choice) ||
+        !rpc_copy_text(call, "domain", o->domain, sizeof o->domain))
         return;
+    o->epoch = rpc_number(call, "epoch");
     o->d = d;
     o->call = call;
 

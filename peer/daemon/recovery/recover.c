@@ -310,13 +310,14 @@ void recovery_do_recover(struct daemon *d, struct rpc_call *call)
 {
     struct recovering *o = rpc_state(call, sizeof *o);
 
-    if (!o || !rpc_param_text(call, "name", true, o->name, sizeof o->name) ||
-        !rpc_param_name(call, "guest", o->plan.only, sizeof o->plan.only) ||
-        !rpc_param_name(call, "without", o->plan.without, sizeof o->plan.without) ||
-        !rpc_param_uint(call, "before", UINT32_MAX, &o->plan.before) ||
-        !rpc_param_uint(call, "force", 1, &o->force) ||
-        !rpc_param_uint(call, "check", 1, &o->check))
+    if (!o || !rpc_copy_text(call, "name", o->name, sizeof o->name) ||
+        !rpc_copy_text(call, "guest", o->plan.only, sizeof o->plan.only) ||
+        !rpc_copy_text(call, "without", o->plan.without, sizeof o->plan.without))
         return;
+
+    o->plan.before = rpc_number(call, "before");
+    o->force = rpc_flag(call, "force");
+    o->check = rpc_flag(call, "check");
 
     if (envs_refuse_ambiguous(d, call, o->name))
         return;

@@ -229,7 +229,7 @@ static bool only_checks(const struct rpc_entry *e, const uint8_t *params, size_t
     struct vi_reader map;
 
     vi_reader_init(&map, params, len);
-    return strstr(e->takes, "check") && vi_field_number(map, "check") == 1;
+    return rpc_takes(e, "check") && vi_field_number(map, "check") == 1;
 }
 
 /* A restore and `guest apply` let the guest's host fetch what they have added here. */
@@ -297,10 +297,8 @@ int remote_host_by_name(struct daemon *d, struct rpc_call *call, const char *nam
 
 void remote_do_use(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME];
     struct vi_id host;
-    if (!rpc_param_text(call, "host", true, name, sizeof name) ||
-        remote_host_by_name(d, call, name, &host))
+    if (remote_host_by_name(d, call, rpc_text(call, "host"), &host))
         return;
 
     rpc_use(call, &host, vi_id_equal(&host, &d->me.id) ? NULL : remote_forward);

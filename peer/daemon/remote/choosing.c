@@ -40,8 +40,8 @@ static bool read_names(struct choosing *x, enum choice_kind kind)
 
 static bool read_params(struct choosing *x, uint64_t *all)
 {
-    if (!rpc_param_uint(x->call, "all", 1, all) || !read_names(x, CHOICE_ONLY) ||
-        !read_names(x, CHOICE_WITHOUT))
+    *all = rpc_flag(x->call, "all");
+    if (!read_names(x, CHOICE_ONLY) || !read_names(x, CHOICE_WITHOUT))
         return false;
     return !*all || !x->n ||
            rpc_refuse(x->call, VI_EINVAL, "give either `all` or `%s`", choice_word(x->kind));

@@ -35,9 +35,7 @@ static void on_view(void *arg, int err, const char *detail, int fd, uint64_t pos
 /* NULL: the call has its error. */
 static const struct hv_guest *guest_to_view(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME];
-    if (!rpc_param_text(call, "guest", true, name, sizeof name))
-        return NULL;
+    const char *name = rpc_text(call, "guest");
 
     const struct hv_guest *g = host_guest_named(d, name);
     if (host_guests_unknown(d))
@@ -76,9 +74,7 @@ static void open_view(struct daemon *d, struct rpc_call *call, const struct hv_v
 
 void remote_do_console(struct daemon *d, struct rpc_call *call)
 {
-    struct hv_view view = {0};
-    if (rpc_param_uint(call, "position", INT64_MAX, &view.position))
-        open_view(d, call, &view);
+    open_view(d, call, &(struct hv_view){.position = rpc_number(call, "position")});
 }
 
 void remote_do_screen(struct daemon *d, struct rpc_call *call)
@@ -88,11 +84,9 @@ void remote_do_screen(struct daemon *d, struct rpc_call *call)
 
 void remote_do_console_join(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME], text[DAEMON_NAME];
+    const char *text = rpc_text(call, "ticket");
     struct vi_id host, ticket;
-    if (!rpc_param_text(call, "host", true, name, sizeof name) ||
-        !rpc_param_text(call, "ticket", true, text, sizeof text) ||
-        remote_host_by_name(d, call, name, &host))
+    if (remote_host_by_name(d, call, rpc_text(call, "host"), &host))
         return;
 
     if (vi_id_parse(&ticket, text))

@@ -51,8 +51,9 @@ void remote_tunnels_free(struct daemon *d);
 /* visitors.c: judges a call of another domain, and gives it new parameters in `params`. Returns 0,
  * CALL_LATER, or an error with why. */
 #define REMOTE_NARROWED 1024
-int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_question *q,
-                  uint8_t params[REMOTE_NARROWED], char *why, size_t cap);
+int remote_narrow(struct daemon *d, const struct vi_id *from, const struct rpc_entry *e,
+                  struct remote_question *q, uint8_t params[REMOTE_NARROWED], char *why,
+                  size_t cap);
 /* recall.c: methods that only other domains call. */
 extern const struct rpc_entry remote_recall_methods[];
 

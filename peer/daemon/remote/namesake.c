@@ -92,13 +92,10 @@ bool remote_check_namesake(struct daemon *d, struct rpc_call *call, const struct
 {
     struct roster_question q = {0};
     struct found_guest g;
-    char name[DAEMON_NAME];
 
     if (!(e->access & RPC_GUESTS) || strncmp(e->name, OF_A_GUEST, strlen(OF_A_GUEST)) != 0)
         return false;
-    if (!rpc_param_text(call, "guest", false, name, sizeof name))
-        return true;
-    if (!is_only_remembered(d, name, &g))
+    if (!is_only_remembered(d, rpc_text(call, "guest"), &g))
         return false;
 
     snprintf(q.name, sizeof q.name, "%s", g.name);

@@ -9,6 +9,7 @@
 #include "peer/base/fields.h"
 #include "peer/daemon/envmove/recall.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/core/rpc_takes.h"
 
 #define AWAITED VI_MIN /* only a host that takes part in an environment is offered its guests */
 
@@ -58,8 +59,9 @@ static void do_guest_recall(struct daemon *d, struct rpc_call *call)
 
 enum { ENV_RECALL, GUEST_RECALL };
 const struct rpc_entry remote_recall_methods[] = {
-    [ENV_RECALL] = {"env.recall", do_env_recall, RPC_OPERATE, "env"},
-    [GUEST_RECALL] = {"guest.recall", do_guest_recall, RPC_OPERATE, "guest to"},
+    [ENV_RECALL] = {"env.recall", do_env_recall, RPC_OPERATE, TAKES(TEXT("env"))},
+    [GUEST_RECALL] = {"guest.recall", do_guest_recall, RPC_OPERATE,
+                      TAKES(TEXT("guest"), TEXT("to"))},
     {.name = NULL}};
 
 /* ---- at home ---- */

@@ -347,9 +347,7 @@ static void ask(struct daemon *d, struct rpc_call *call, const struct roster_que
 
 void remote_do_guests_all(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME];
-    if (!rpc_param_name(call, "env", name, sizeof name))
-        return;
+    const char *name = rpc_text(call, "env");
 
     const struct env *e = name[0] ? envs_by_name(d, name) : NULL;
     if (name[0] && !e)
@@ -363,8 +361,8 @@ void remote_do_guests_all(struct daemon *d, struct rpc_call *call)
 void remote_do_locate(struct daemon *d, struct rpc_call *call)
 {
     struct roster_question guest = {.remembered = true}, disk = {.disks = true};
-    if (!rpc_param_text(call, "guest", false, guest.name, sizeof guest.name) ||
-        !rpc_param_text(call, "disk", false, disk.name, sizeof disk.name))
+    if (!rpc_copy_text(call, "guest", guest.name, sizeof guest.name) ||
+        !rpc_copy_text(call, "disk", disk.name, sizeof disk.name))
         return;
 
     if (!guest.name[0] == !disk.name[0])

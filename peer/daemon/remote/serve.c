@@ -96,7 +96,7 @@ static int begin_call(struct daemon *d, const struct rpc_entry *e, const struct 
     struct outcome *o = NULL;
 
     if (!net_is_member(d, from))
-        f.code = remote_narrow(d, from, q, narrowed, f.sentence, sizeof f.sentence);
+        f.code = remote_narrow(d, from, e, q, narrowed, f.sentence, sizeof f.sentence);
     if (f.code == CALL_LATER)
         return CALL_LATER;
     if (!f.code)

@@ -7,6 +7,7 @@
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
 #include "peer/base/fields.h"
+#include "peer/base/text.h"
 #include "peer/daemon/core/rpc_params.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/envmove/recall.h"
@@ -99,6 +100,20 @@ static bool is_dropped(const char *key)
            !strcmp(key, "here") || !strcmp(key, "unused");
 }
 
+/* As rpc_params_find(), with only those of the method's parameters that the rule allows. */
+static bool find_allowed(struct vi_reader *map, const struct rpc_entry *e,
+                         const struct visit_rule *rule, char why[RPC_PARAMS_WHY])
+{
+    struct rpc_param allowed[PARAMS_MOST + 1] = {{0}};
+    unsigned n = 0;
+
+    for (const struct rpc_param *p = e->takes; p->name && n < PARAMS_MOST; p++)
+        if (vi_text_has_word(rule->takes, p->name, ' '))
+            allowed[n++] = *p;
+    return rpc_params_find(map, &(struct rpc_entry){e->name, .takes = allowed}, why) ==
+           RPC_PARAMS_GOOD;
+}
+
 static bool rewrite(struct remote_question *q, struct vi_reader map, const struct visit_rule *rule,
                     const struct vi_id *subject, const struct vi_id *from, uint8_t *params)
 {
@@ -132,8 +147,8 @@ static bool rewrite(struct remote_question *q, struct vi_reader map, const struc
     return true;
 }
 
-int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_question *q,
-                  uint8_t params[REMOTE_NARROWED], char *why, size_t cap)
+int remote_narrow(struct daemon *d, const struct vi_id *from, const struct rpc_entry *e,
+                  struct remote_question *q, uint8_t params[REMOTE_NARROWED], char *why, size_t cap)
 {
     const struct visit_rule *rule = visit_rule_of(q->method);
     char text[DAEMON_NAME], fault[RPC_PARAMS_WHY] = "the parameters can't be read";
@@ -150,7 +165,7 @@ int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_ques
 
     vi_reader_init(&map, q->params, q->n_params);
     if (vi_wire_walk(q->params, q->n_params, VI_WIRE_DEPTH, REMOTE_NARROWED, &used) ||
-        rpc_params_find(&map, rule->method, rule->takes, fault) != RPC_PARAMS_GOOD)
+        !find_allowed(&map, e, rule, fault))
         return vi_fail(VI_EINVAL, why, cap, "%s", fault);
 
     vi_field_text(map, rule->subject, text, sizeof text);

@@ -85,10 +85,10 @@ void replicas_do_receiver(struct daemon *d, struct rpc_call *call)
     struct permission p = {.allow = 1};
     char why[REPLICA_WHY];
 
-    if (!rpc_param_text(call, "name", true, p.env, sizeof p.env) ||
-        !rpc_param_text(call, "receiver", true, p.who, sizeof p.who) ||
-        !rpc_param_uint(call, "allow", 1, &p.allow) ||
-        !rpc_param_uint(call, "recover", 1, &p.recover) ||
+    p.allow = rpc_number_or(call, "allow", p.allow);
+    p.recover = rpc_flag(call, "recover");
+    if (!rpc_copy_text(call, "name", p.env, sizeof p.env) ||
+        !rpc_copy_text(call, "receiver", p.who, sizeof p.who) ||
         rpc_failed(call, set(d, &p, why, sizeof why), why))
         return;
 

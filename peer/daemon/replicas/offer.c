@@ -15,6 +15,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/fields.h"
+#include "peer/daemon/core/rpc_takes.h"
 #include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/replicas/internal.h"
 
@@ -111,7 +112,7 @@ static bool may_go_on(struct replica_offer *o)
 /* ---- describing ---- */
 
 static const struct rpc_entry manifest_method = {"guest.backup", backup_describe_for_round,
-                                                 RPC_OPERATE | RPC_GUESTS, "guest"};
+                                                 RPC_OPERATE | RPC_GUESTS, TAKES(NEEDED("guest"))};
 
 static void call_method(struct replica_offer *o, const struct rpc_entry *method, rpc_done *done)
 {

@@ -47,10 +47,9 @@ static bool begin_record(struct daemon *d, struct rpc_call *call, const struct e
 /* An environment that was created anew gets a schedule of its own. */
 static bool find_record(struct daemon *d, struct rpc_call *call, struct replication_record *is)
 {
-    char name[DAEMON_NAME];
+    const char *name = rpc_text(call, "env");
 
-    if (!rpc_param_text(call, "env", true, name, sizeof name) ||
-        envs_refuse_ambiguous(d, call, name))
+    if (envs_refuse_ambiguous(d, call, name))
         return false;
 
     const struct env *e = envs_by_name(d, name);
@@ -73,15 +72,11 @@ static bool find_record(struct daemon *d, struct rpc_call *call, struct replicat
 
 static bool read_settings(struct rpc_call *call, struct replication_record *is)
 {
-    uint64_t every_s = is->every_s, quota = is->quota * DISK_SECTOR;
-    uint64_t checks = !is->skips_check;
-    char keep[DAEMON_NAME];
+    uint64_t every_s = rpc_number_or(call, "every_s", is->every_s);
+    uint64_t quota = rpc_number_or(call, "quota", is->quota * DISK_SECTOR);
+    uint64_t checks = rpc_number_or(call, "checks", !is->skips_check);
+    const char *keep = rpc_text(call, "keep");
 
-    if (!rpc_param_uint(call, "every_s", (uint64_t)SCHEDULE_MOST_DAYS * 24 * 3600, &every_s) ||
-        !rpc_param_uint(call, "quota", INT64_MAX, &quota) ||
-        !rpc_param_uint(call, "checks", 1, &checks) ||
-        !rpc_param_name(call, "keep", keep, sizeof keep))
-        return false;
     if (every_s < SCHEDULE_LEAST_S)
         return rpc_refuse(call, VI_EINVAL, "rounds are at least %d seconds apart",
                           SCHEDULE_LEAST_S);
@@ -126,13 +121,14 @@ static void answer_check(struct daemon *d, struct rpc_call *call,
 
 static void replicate(struct daemon *d, struct rpc_call *call, const struct guest_choice *chosen)
 {
+    bool check = rpc_flag(call, "check");
+    bool now = rpc_flag(call, "now");
+    bool verify = rpc_flag(call, "verify");
+    bool force = rpc_flag(call, "force");
+    bool hold = rpc_flag(call, "hold");
     struct replication_record is;
-    uint64_t check = 0, now = 0, verify = 0, force = 0, hold = 0;
 
-    if (!rpc_param_uint(call, "check", 1, &check) || !rpc_param_uint(call, "now", 1, &now) ||
-        !rpc_param_uint(call, "verify", 1, &verify) || !rpc_param_uint(call, "force", 1, &force) ||
-        !rpc_param_uint(call, "hold", 1, &hold) || !is_ready(d, call) ||
-        !find_record(d, call, &is) || !read_settings(call, &is))
+    if (!is_ready(d, call) || !find_record(d, call, &is) || !read_settings(call, &is))
         return;
     if (check) {
         answer_check(d, call, &is);
@@ -181,12 +177,7 @@ void replicas_do_replicate(struct daemon *d, struct rpc_call *call)
 /* A source whose receiver is gone for good stops waiting for it. True: the call is answered. */
 static bool stop_expecting(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME];
-
-    if (!rpc_param_text(call, "env", true, name, sizeof name))
-        return true;
-
-    const struct env *e = envs_by_name(d, name);
+    const struct env *e = envs_by_name(d, rpc_text(call, "env"));
     unsigned n = e ? readers_forget_silent(d, &e->def.id) : 0;
     if (!n)
         return false;
@@ -254,10 +245,10 @@ void replicas_do_remove(struct daemon *d, struct rpc_call *call)
 
 void replicas_do_point_remove(struct daemon *d, struct rpc_call *call)
 {
+    const char *guest = rpc_text(call, "guest");
     const struct point *p = point_of_call(d, call);
-    char guest[DAEMON_NAME];
 
-    if (!p || !rpc_param_text(call, "guest", true, guest, sizeof guest))
+    if (!p)
         return;
 
     if (!vi_id_is_zero(&d->replicas->removal.point))
@@ -270,11 +261,10 @@ void replicas_do_point_remove(struct daemon *d, struct rpc_call *call)
 
 void replicas_do_purge(struct daemon *d, struct rpc_call *call)
 {
-    char guest[DAEMON_NAME];
+    const char *guest = rpc_text(call, "guest");
     unsigned n = 0;
 
-    if (!rpc_param_text(call, "guest", true, guest, sizeof guest) || !is_ready(d, call) ||
-        replicas_refuse_bare_name(d, call, guest))
+    if (!is_ready(d, call) || replicas_refuse_bare_name(d, call, guest))
         return;
     if (d->replicas->purge) {
         rpc_error(call, VI_EAGAIN, "another guest's points are being removed: try again");
@@ -318,8 +308,8 @@ static int set_held(struct daemon *d, const struct point *p, bool is_held)
 
 void replicas_do_point_hold(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t holds = 1;
-    const struct point *p = rpc_param_uint(call, "hold", 1, &holds) ? point_of_call(d, call) : NULL;
+    bool holds = rpc_number_or(call, "hold", 1);
+    const struct point *p = point_of_call(d, call);
 
     if (!p)
         return;

@@ -37,14 +37,13 @@ static void choose_disks(struct daemon *d, const struct point *p, uint64_t only,
 /* False: the call has its error. */
 static bool send_if_asked(struct daemon *d, struct rpc_call *call, const struct point *p)
 {
+    uint64_t only = rpc_number_or(call, "place", ALL_DISKS);
     struct disks *agent = host_disks(d)->ops;
-    uint64_t only = ALL_DISKS;
     struct vi_id stream, to;
     struct disk_set set;
 
     if (!backup_param_id(call, "stream", false, &stream) ||
-        !backup_param_id(call, "to", !vi_id_is_zero(&stream), &to) ||
-        !rpc_param_uint(call, "place", BACKUP_DISKS_MAX, &only))
+        !backup_param_id(call, "to", !vi_id_is_zero(&stream), &to))
         return false;
     if (vi_id_is_zero(&stream))
         return true;

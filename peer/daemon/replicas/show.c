@@ -23,9 +23,9 @@ static bool are_known(struct daemon *d, struct rpc_call *call)
 
 struct replication *replication_of_call(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME];
+    const char *name = rpc_text(call, "env");
 
-    if (!rpc_param_text(call, "env", true, name, sizeof name) || !are_known(d, call))
+    if (!are_known(d, call))
         return NULL;
 
     if (envs_refuse_ambiguous(d, call, name))
@@ -136,13 +136,12 @@ bool replicas_refuse_bare_name(struct daemon *d, struct rpc_call *call, const ch
 
 const struct point *point_of_call(struct daemon *d, struct rpc_call *call)
 {
-    char guest[DAEMON_NAME], name[DAEMON_NAME];
+    const char *guest = rpc_text(call, "guest");
+    const char *name = rpc_text(call, "point");
     const struct point *found = NULL, *p;
     unsigned n = 0;
 
-    if (!rpc_param_text(call, "guest", true, guest, sizeof guest) ||
-        !rpc_param_text(call, "point", true, name, sizeof name) || !are_known(d, call) ||
-        replicas_refuse_bare_name(d, call, guest))
+    if (!are_known(d, call) || replicas_refuse_bare_name(d, call, guest))
         return NULL;
 
     for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest, OF_NAMED_DOMAIN));) {
@@ -280,7 +279,7 @@ void replicas_do_points(struct daemon *d, struct rpc_call *call)
 {
     struct asking *a = rpc_state(call, sizeof *a);
 
-    if (!a || !rpc_param_text(call, "guest", true, a->guest, sizeof a->guest))
+    if (!a || !rpc_copy_text(call, "guest", a->guest, sizeof a->guest))
         return;
     a->call = call;
     points_list(d, answer_points, a);

@@ -110,13 +110,11 @@ static bool sleeps_or_wakes(const struct sleep_host *h)
  * been answered with an error. */
 static bool named(struct daemon *d, struct rpc_call *call, struct vi_id *id)
 {
-    char text[DAEMON_NAME], name[CERT_NAME_MAX + 1], hex[VI_ID_TEXT];
+    const char *text = rpc_text(call, "host");
+    char name[CERT_NAME_MAX + 1], hex[VI_ID_TEXT];
     const struct sleep_host *h;
     unsigned found = 0;
     size_t compared;
-
-    if (!rpc_param_text(call, "host", true, text, sizeof text))
-        return false;
 
     /* `violin members` shows only the beginning of a long name. */
     compared = strlen(text) == GOSSIP_NAME_MAX ? GOSSIP_NAME_MAX : sizeof name;

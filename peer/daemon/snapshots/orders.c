@@ -469,12 +469,11 @@ static bool read_order(struct order *o)
     time_t now = (time_t)(vi_clock_wall() / VI_SEC);
     struct tm local;
 
-    if (!rpc_param_text(call, o->of_env ? "env" : "guest", true, o->subject, sizeof o->subject) ||
-        !rpc_param_name(call, "snapshot", o->name, sizeof o->name))
+    if (!rpc_copy_text(call, o->of_env ? "env" : "guest", o->subject, sizeof o->subject) ||
+        !rpc_copy_text(call, "snapshot", o->name, sizeof o->name))
         return false;
-    if (o->verb == ROLLS_BACK && (!rpc_param_uint(call, "force", 1, &o->force) ||
-                                  !rpc_param_uint(call, "check", 1, &o->check)))
-        return false;
+    o->force = rpc_flag(call, "force");
+    o->check = rpc_flag(call, "check");
 
     if (o->verb == TAKES && !o->name[0] && localtime_r(&now, &local))
         strftime(o->name, sizeof o->name, "%Y%m%d-%H%M%S", &local);

@@ -257,10 +257,10 @@ static struct part *part_new(struct daemon *d, struct rpc_call *call)
 {
     struct part *p = rpc_state(call, sizeof *p);
 
-    if (!p || !rpc_param_name(call, "guest", p->guest, sizeof p->guest) ||
-        !rpc_param_name(call, "env", p->env, sizeof p->env) ||
-        !rpc_param_uint(call, "remembered", 1, &p->remembered))
+    if (!p || !rpc_copy_text(call, "guest", p->guest, sizeof p->guest) ||
+        !rpc_copy_text(call, "env", p->env, sizeof p->env))
         return NULL;
+    p->remembered = rpc_flag(call, "remembered");
     p->d = d;
     p->call = call;
     return p;
@@ -582,11 +582,9 @@ static void begin_part(void *arg, int err, const char *detail, const struct disk
 
 static bool read_step(struct part *p, bool follows)
 {
-    char step[DAEMON_NAME], id[DAEMON_NAME];
+    const char *step = rpc_text(p->call, "step");
+    const char *id = rpc_text(p->call, "snapshot_id");
 
-    if (!rpc_param_text(p->call, "step", true, step, sizeof step) ||
-        !rpc_param_text(p->call, "snapshot_id", true, id, sizeof id))
-        return false;
     if (vi_id_parse(&p->order.id, id))
         return rpc_refuse(p->call, VI_EINVAL, "`%s` is not a snapshot's id", id);
 
@@ -604,14 +602,13 @@ static bool read_step(struct part *p, bool follows)
 
 void snapshots_do_part(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t guests = rpc_number(call, "guests");
     struct part *p = part_new(d, call);
-    uint64_t guests = 0;
 
     if (!p || !read_step(p, false) ||
-        !rpc_param_text(call, "snapshot", true, p->order.name, sizeof p->order.name) ||
-        !rpc_param_uint(call, "here", HV_GUESTS_MAX, &p->expected) ||
-        !rpc_param_uint(call, "guests", UINT32_MAX, &guests))
+        !rpc_copy_text(call, "snapshot", p->order.name, sizeof p->order.name))
         return;
+    p->expected = rpc_number(call, "here");
     p->order.guests = (uint32_t)guests;
     if (snap_name_ok(p->order.name))
         list_snapshots(p, begin_part);

@@ -27,7 +27,7 @@ static struct parting *begin(struct daemon *d, struct rpc_call *call, const char
         return NULL;
 
     *p = (struct parting){.d = d, .call = call};
-    return rpc_param_text(call, key, true, p->who, sizeof p->who) ? p : NULL;
+    return rpc_copy_text(call, key, p->who, sizeof p->who) ? p : NULL;
 }
 
 static void note_source(struct parting *p, const struct pull_order *o)
@@ -88,7 +88,7 @@ void usage_do_revoke(struct daemon *d, struct rpc_call *call)
 {
     struct parting *p = begin(d, call, "host");
     struct pull_order o = {.until = daemon_now() + HOST_WAIT, .done = revoke_host, .arg = p};
-    if (!p || !rpc_param_text(call, "why", false, p->reason, sizeof p->reason))
+    if (!p || !rpc_copy_text(call, "why", p->reason, sizeof p->reason))
         return;
 
     bool is_other = authority_find_host(d, p->who, &o.host) && !vi_id_equal(&o.host, &d->me.id);

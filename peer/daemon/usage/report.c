@@ -425,17 +425,15 @@ static bool read_day(struct rpc_call *call, const char *key, uint32_t *day)
 {
     char text[DAEMON_NAME];
 
-    return rpc_param_text(call, key, false, text, sizeof text) &&
+    return rpc_copy_text(call, key, text, sizeof text) &&
            (!text[0] || usage_parse_day(text, day) ||
             rpc_refuse(call, VI_EINVAL, "`%s` is not a date: use one like 2026-12-01", text));
 }
 
 static bool read_grouping(struct rpc_call *call, enum grouping *by)
 {
+    const char *text = rpc_text(call, "by");
     static const char *const words[] = {"environment", "owner", "domain", "guest"};
-    char text[DAEMON_NAME];
-    if (!rpc_param_text(call, "by", false, text, sizeof text))
-        return false;
 
     for (*by = 0; *by < ARRAY_SIZE(words); ++*by)
         if (!text[0] || !strcmp(text, words[*by]))
@@ -449,7 +447,7 @@ static bool read_grouping(struct rpc_call *call, enum grouping *by)
 static bool read_env(struct daemon *d, struct rpc_call *call, struct usage_question *q)
 {
     char text[DAEMON_NAME];
-    if (!rpc_param_name(call, "env", text, sizeof text))
+    if (!rpc_copy_text(call, "env", text, sizeof text))
         return false;
     if (!text[0] || !vi_id_parse(&q->env, text))
         return true;

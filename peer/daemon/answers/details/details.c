@@ -85,11 +85,9 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
 
 void answers_do_host_details(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t most = rpc_number(call, "most");
     const struct load_day *day = answers_load_day(d);
     const struct host_guests *all = host_guests(d);
-    uint64_t most = 0;
-    if (!rpc_param_uint(call, "most", UINT32_MAX, &most))
-        return;
 
     struct vi_writer *w = rpc_begin_map(call);
     put_flag(w, "more", all->n > most);

@@ -22,16 +22,13 @@ static const struct disk_info *read_disk(struct daemon *d, struct rpc_call *call
 {
     char text[DAEMON_NAME];
 
-    return rpc_param_text(call, "disk", true, text, sizeof text) ? disks_named(d, call, text)
-                                                                 : NULL;
+    return rpc_copy_text(call, "disk", text, sizeof text) ? disks_named(d, call, text) : NULL;
 }
 
 static bool read_side(struct rpc_call *call, struct verify_pass *p)
 {
-    char text[DAEMON_NAME];
+    const char *text = rpc_text(call, "repair");
 
-    if (!rpc_param_name(call, "repair", text, sizeof text))
-        return false;
     for (p->wrong = VERIFY_NEITHER; p->wrong < VERIFY_BOTH; p->wrong++)
         if (!strcmp(text, side_names[p->wrong]))
             return true;
@@ -41,12 +38,9 @@ static bool read_side(struct rpc_call *call, struct verify_pass *p)
 /* A range isn't rounded, because a repair must overwrite no more than the operator has named. */
 static bool read_range(struct rpc_call *call, struct verify_pass *p)
 {
-    const uint64_t size = p->end * DISK_SECTOR, most = DISK_SECTORS_MAX * DISK_SECTOR;
-    uint64_t offset = 0, length = 0;
-
-    if (!rpc_param_uint(call, "offset", most, &offset) ||
-        !rpc_param_uint(call, "length", most, &length))
-        return false;
+    uint64_t offset = rpc_number(call, "offset");
+    uint64_t length = rpc_number(call, "length");
+    const uint64_t size = p->end * DISK_SECTOR;
 
     const uint64_t end = length ? offset + length : size;
     if (offset >= size || end > size)
@@ -139,12 +133,10 @@ void verify_do_begin(struct daemon *d, struct rpc_call *call)
 
 static struct verify_pass *read_pass(struct daemon *d, struct rpc_call *call)
 {
+    const char *text = rpc_text(call, "id");
     struct verify_pass *all = d->verifying->ordered;
-    char text[VI_ID_TEXT];
     struct vi_id id;
 
-    if (!rpc_param_text(call, "id", true, text, sizeof text))
-        return NULL;
     for (struct verify_pass *p = all; !vi_id_parse(&id, text) && p < all + VERIFY_PASSES; p++)
         if (p->d && vi_id_equal(&p->id, &id))
             return p;

@@ -28,9 +28,7 @@ bool provision_find_head_host(struct daemon *d, struct rpc_call *call, const cha
 /* Without a head, the core makes all guests on the head's host. Only `host` asks for that. */
 bool provision_read_host(struct daemon *d, struct rpc_call *call, bool head, struct vi_id *host)
 {
-    char name[DAEMON_NAME];
-    if (!rpc_param_name(call, "host", name, sizeof name))
-        return false;
+    const char *name = rpc_text(call, "host");
     if (head)
         return !name[0] || rpc_refuse(call, VI_EINVAL, "`host` can't be used with `head`");
 

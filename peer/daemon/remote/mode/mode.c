@@ -121,11 +121,10 @@ void remote_mode_resign(struct daemon *d)
 
 void remote_do_domain_mode(struct daemon *d, struct rpc_call *call)
 {
-    char word[16], why[400];
+    const char *word = rpc_text(call, "mode");
+    char why[400];
     unsigned mode = 0;
     int err;
-    if (!rpc_param_text(call, "mode", true, word, sizeof word))
-        return;
     while (mode < ARRAY_SIZE(words) && strcmp(word, words[mode]))
         mode++;
 

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/core/rpc_takes.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
@@ -26,8 +27,7 @@ static void do_echo(struct daemon *d, struct rpc_call *call)
 {
     uint64_t v = 0;
     (void)d;
-    if (!rpc_param_uint(call, "value", UINT32_MAX, &v))
-        return;
+    v = rpc_number_or(call, "value", v);
 
     put_uint(rpc_begin_map(call), "value", v);
     rpc_end(call);
@@ -56,7 +56,7 @@ static void do_retry(struct daemon *d, struct rpc_call *call)
 {
     uint64_t ms = 0;
     (void)d;
-    assert_true(rpc_param_uint(call, "value", UINT32_MAX, &ms));
+    ms = rpc_number_or(call, "value", ms);
     rpc_retry_next(call, (vi_time)ms * VI_MSEC);
     vi_write_nil(rpc_begin(call));
     rpc_end(call);
@@ -69,7 +69,7 @@ static void do_reluctant(struct daemon *d, struct rpc_call *call)
 {
     uint64_t needed = 0;
     (void)d;
-    assert_true(rpc_param_uint(call, "value", UINT32_MAX, &needed));
+    needed = rpc_number_or(call, "value", needed);
     if (++attempts < needed) {
         rpc_error(call, VI_EAGAIN, "not yet");
         return;
@@ -81,12 +81,12 @@ static void do_reluctant(struct daemon *d, struct rpc_call *call)
 }
 
 static const struct rpc_entry table[] = {
-    {"retry", do_retry, RPC_READ, ""},
-    {"reluctant", do_reluctant, RPC_READ, ""},
-    {"echo", do_echo, RPC_READ, ""},
-    {"change", do_echo, RPC_ROOT, ""},
-    {"big", do_big, RPC_READ, ""},
-    {"follow", do_follow, RPC_READ, ""},
+    {"retry", do_retry, RPC_READ, TAKES(NUMBER("value", UINT32_MAX))},
+    {"reluctant", do_reluctant, RPC_READ, TAKES(NUMBER("value", UINT32_MAX))},
+    {"echo", do_echo, RPC_READ, TAKES(NUMBER("value", UINT32_MAX))},
+    {"change", do_echo, RPC_ROOT, TAKES(NUMBER("value", UINT32_MAX))},
+    {"big", do_big, RPC_READ, TAKES(NUMBER("value", UINT32_MAX))},
+    {"follow", do_follow, RPC_READ, TAKES(NUMBER("value", UINT32_MAX))},
     {.name = NULL},
 };
 

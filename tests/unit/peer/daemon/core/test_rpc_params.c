@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/daemon/core/rpc_params.h"
+#include "peer/daemon/core/rpc_takes.h"
 #include "tests/unit/unit.h"
 
 static char why[RPC_PARAMS_WHY];
@@ -12,7 +13,8 @@ static enum rpc_params_found find(const char *bytes, size_t len)
 {
     why[0] = 0;
     vi_reader_init(&at, bytes, len);
-    return rpc_params_find(&at, "drain", "host within", why);
+    return rpc_params_find(
+        &at, &(struct rpc_entry){"drain", .takes = TAKES(NAME("host"), FLAG("within"))}, why);
 }
 
 #define FIND(bytes) find(bytes, sizeof(bytes) - 1)
@@ -84,7 +86,8 @@ static void test_method_without_parameters(void **unused)
     static const char bytes[] = "\x91\x81\xa4host\xa2h2";
     (void)unused;
     vi_reader_init(&at, bytes, sizeof bytes - 1);
-    assert_int_equal(rpc_params_find(&at, "status", "", why), RPC_PARAMS_REFUSED);
+    assert_int_equal(rpc_params_find(&at, &(struct rpc_entry){.name = "status"}, why),
+                     RPC_PARAMS_REFUSED);
     assert_string_equal(why, "`status` has no parameter `host`: it takes none");
 }
 
