@@ -21,7 +21,7 @@ static bool is_told(struct worker *w, const struct datapath_claim *c, vi_time ag
     return s->at && w->now - s->at < again && !memcmp(&s->claim, c, sizeof *c);
 }
 
-static void leave(struct worker *w, const struct datapath_claim *c)
+static void post_claim(struct worker *w, const struct datapath_claim *c)
 {
     struct datapath *d = w->d;
     bool kept = false;
@@ -50,7 +50,7 @@ void seen_claim(struct worker *w, const struct vi_id *env, const uint8_t *frame,
     memcpy(c.mac, frame + 6, 6);
     memcpy(c.ip, says.ip, IP_BYTES);
     if (!is_told(w, &c, AGAIN))
-        leave(w, &c);
+        post_claim(w, &c);
 }
 
 /* Anybody can invent MAC addresses, so the number reported per second is limited. */
@@ -82,7 +82,7 @@ void seen_stranger(struct worker *w, const struct vi_id *env, const uint8_t *fra
     c.env = *env;
     memcpy(c.mac, frame + 6, 6);
     if (may_learn(w, &c, again))
-        leave(w, &c);
+        post_claim(w, &c);
 }
 
 void datapath_collect_claims(struct datapath *d,

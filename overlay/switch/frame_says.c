@@ -29,10 +29,16 @@ static size_t tags(const uint8_t *f, size_t len)
 /* Systems accept ARP with IEEE 802's hardware type (6) as well as with Ethernet's. */
 static bool is_arp(const uint8_t *f, size_t len)
 {
-    static const uint8_t ip4[4] = {8, 0, 6, 4};
-    return len >= ARP_LEN && get_be16(f + 12) == 0x0806 && f[14] == 0 &&
-           (f[15] == 1 || f[15] == 6) && !memcmp(f + 16, ip4, 4) && f[20] == 0 &&
-           (f[21] == 1 || f[21] == 2);
+    enum { TYPE_AT = 12, HARDWARE_AT = 14, PROTOCOL_AT = 16, OPERATION_AT = 20 };
+    enum { TYPE_ARP = 0x0806, ETHERNET = 1, IEEE_802 = 6, REQUEST = 1, REPLY = 2 };
+    static const uint8_t ip4[4] = {8, 0, 6, 4}; /* its type, and the sizes of both addresses */
+    if (len < ARP_LEN || get_be16(f + TYPE_AT) != TYPE_ARP)
+        return false;
+
+    unsigned hardware = get_be16(f + HARDWARE_AT), operation = get_be16(f + OPERATION_AT);
+    return (hardware == ETHERNET || hardware == IEEE_802) &&
+           !memcmp(f + PROTOCOL_AT, ip4, sizeof ip4) &&
+           (operation == REQUEST || operation == REPLY);
 }
 
 /* Finds the beginning of a neighbour solicitation or advertisement, also behind options and routing

@@ -127,6 +127,11 @@ static void eject(struct backend_op *op)
         backend_finish(op, VI_EEXIST, "it has no disc");
 }
 
+static bool needs_running_guest(enum hv_setting setting)
+{
+    return setting == HV_SET_MEMORY || setting == HV_SET_VCPUS || setting == HV_SET_CRASH;
+}
+
 void backend_step_change(struct backend_op *op)
 {
     bool only_tells = op->setting == HV_SET_LIMIT || op->setting == HV_SET_LEAVING ||
@@ -135,7 +140,7 @@ void backend_step_change(struct backend_op *op)
     enum hv_guest_state state;
     if (!backend_guest_state(op, &state, NULL) || (!only_tells && !backend_alone(op)))
         return;
-    if (state != HV_RUNNING && op->setting < HV_SET_OWN_MEMORY) {
+    if (state != HV_RUNNING && needs_running_guest(op->setting)) {
         backend_finish(op, VI_ESTATE, "it is %s", hv_state_name(state));
         return;
     }

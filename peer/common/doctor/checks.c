@@ -10,8 +10,7 @@
 #define CLOCK_APART   5.0  /* seconds between two hosts' clocks; NTP keeps them within 0.1 */
 #define FREE_MIB      64.0 /* the database and its log need less than that */
 #define FREE_FILES    64.0
-#define NAMES_LISTED  3 /* of hosts in one sentence */
-#define HEADERS_UDP   28U
+#define NAMES_LISTED  3  /* of hosts in one sentence */
 #define PATH_ROUNDING 8U /* sizes between two probes (overlay/datapath/pmtu.h) */
 
 const struct doctor_module doctor_modules[DOCTOR_MODULES] = {

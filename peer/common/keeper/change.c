@@ -73,7 +73,7 @@ static int apply_plug(struct hv_description *d, const struct guest_plug *p)
     return 0;
 }
 
-/* Undoing an edit must not undo this, too. */
+/* Changes the present and the last started description, so that undoing an edit keeps the disk. */
 static int plug_both(struct hv_description *d, const struct guest_plug *p)
 {
     struct hv_description started;

@@ -96,7 +96,7 @@ void ethernet_declared_table(struct daemon *d)
 
 /* ---- the agent ---- */
 
-static struct agent_bridge wanted(const struct declared *b, const struct env *e)
+static struct agent_bridge wanted_bridge(const struct declared *b, const struct env *e)
 {
     struct agent_bridge w = {.direct = e->lan.proved && !env_is_cardless(&e->def)};
     /* A guest may have come to the environment's own bridge before the proof. */
@@ -114,7 +114,7 @@ static bool same_bridge(const struct agent_bridge *a, const struct agent_bridge 
 
 bool declared_is_settled(const struct declared *b, const struct env *e)
 {
-    struct agent_bridge w = wanted(b, e);
+    struct agent_bridge w = wanted_bridge(b, e);
     return b->answered && same_bridge(&b->is, &w);
 }
 
@@ -164,7 +164,7 @@ static void on_bridge(void *arg, int err, const char *detail)
 
 static void ask_agent(struct declared *b, const struct env *e, vi_time now)
 {
-    struct agent_bridge w = wanted(b, e);
+    struct agent_bridge w = wanted_bridge(b, e);
     struct asking *q;
     if (b->asking || (now < b->again && same_bridge(&w, &b->asked) && w.joined == b->asked.joined))
         return;
@@ -193,7 +193,7 @@ void declared_send(struct declared *b, const struct vi_id *to, const struct carr
         (void)net_send(b->d, to, MESH_CHANNEL_SWITCH, bytes, len);
 }
 
-static void say(struct declared *b, const struct vi_id *to)
+static void send_carry_message(struct declared *b, const struct vi_id *to)
 {
     struct carry_message m;
     if (b->carry.place == CARRY_NEAR && daemon_now() - b->cable_at >= CARRY_EVERY / 2) {
@@ -229,7 +229,7 @@ bool ethernet_declared_message(struct daemon *d, const struct vi_id *from, const
     bool shuns_carriers = e && e->attached && m.kind == CARRY_HAVE;
     if (b && e && !shuns_carriers && may_say(d, e, from, &m) &&
         carry_heard(&b->carry, daemon_now(), from, &m))
-        say(b, from);
+        send_carry_message(b, from);
     return true;
 }
 
@@ -275,7 +275,7 @@ static void carry_turn(struct declared *b, struct env *e, vi_time now)
         count_others(b, e, now);
     if (carry_tick(&b->carry, now) && envs_takes_part(e))
         for (unsigned i = 0; i < e->n_participants; i++)
-            say(b, &e->participants[i]);
+            send_carry_message(b, &e->participants[i]);
     if (b->carry.changed)
         tell_switch(b, e);
 }
@@ -292,7 +292,7 @@ void ethernet_declared_close(struct daemon *d, const struct vi_id *env)
     *at = NULL;
 }
 
-static struct declared *begin(struct daemon *d, const struct env *e)
+static struct declared *declared_new(struct daemon *d, const struct env *e)
 {
     struct declared *b = calloc(1, sizeof *b);
     if (b) {
@@ -309,7 +309,7 @@ void ethernet_declared_turn(struct daemon *d, vi_time now)
         struct env *e = envs_at(d, i);
         struct declared *b = d->ethernet->declared[i];
         if (!b && e->used && e->def.bridge[0] && (e->open || e->opening))
-            b = d->ethernet->declared[i] = begin(d, e);
+            b = d->ethernet->declared[i] = declared_new(d, e);
         if (!b || !(e->open || e->opening))
             continue;
 

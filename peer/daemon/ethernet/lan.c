@@ -111,7 +111,7 @@ static void end_lan(struct lan *l)
     free(l);
 }
 
-static void refuse(struct lan *l, int err, const char *why)
+static void refuse_attachment(struct lan *l, int err, const char *why)
 {
     if (l->call)
         rpc_error(l->call, err, "%s", why);
@@ -173,7 +173,7 @@ static bool part(struct lan *l)
     return false;
 }
 
-static void keep(struct lan *l)
+static void store_attachment(struct lan *l)
 {
     struct kept_lan k = {.rank = l->rank, .spare = l->spare};
     uint8_t b[64];
@@ -189,7 +189,7 @@ static void on_joined(void *arg, int err, const char *detail)
     if (!l)
         return;
     if (err && l->call) {
-        refuse(l, err, detail);
+        refuse_attachment(l, err, detail);
         return;
     }
     if (err) {
@@ -200,7 +200,7 @@ static void on_joined(void *arg, int err, const char *detail)
     }
     l->problem[0] = '\0';
     if (l->call)
-        keep(l);
+        store_attachment(l);
     l->announces = ANNOUNCES;
     l->announce_at = 0;
     take_part(d, &l->env, true);
@@ -267,11 +267,11 @@ static void heard(struct lan *l, const struct attach_beacon *b)
              l->iface, env_name(l->d, &l->env), who);
     if (l->call && !l->spare) {
         vi_text_add(text, sizeof text, ". With `--spare`, this host takes over when that one dies");
-        refuse(l, VI_EEXIST, text);
+        refuse_attachment(l, VI_EEXIST, text);
         return;
     }
     if (l->call) {
-        keep(l);
+        store_attachment(l);
         take_part(l->d, &l->env, true);
         write_answer(l);
     }
@@ -320,7 +320,7 @@ static void on_socket(void *arg, int err, const char *detail, const struct vi_id
     if (!l)
         return;
     if (err && l->call) {
-        refuse(l, err, detail);
+        refuse_attachment(l, err, detail);
         return;
     }
     l->socket = err ? NULL : beacons_open(d, fd, on_frame, l);
@@ -347,8 +347,8 @@ static void ask_socket(struct lan *l)
         l->asked = true;
 }
 
-static struct lan *begin(struct daemon *d, const struct vi_id *env, const char *iface,
-                         uint64_t rank)
+static struct lan *lan_new(struct daemon *d, const struct vi_id *env, const char *iface,
+                           uint64_t rank)
 {
     struct lan *l = calloc(1, sizeof *l);
     for (unsigned i = 0; l && i < ENV_MAX; i++)
@@ -371,7 +371,7 @@ static void load_attached(struct daemon *d)
     struct lan *l;
     for (struct store_rows r = store_rows(d->store, STORE_ATTACHED); store_next(&r);)
         if (!codec_decode(&kept_codec, &k, r.value, r.len) && envs_by_id(d, &r.key) &&
-            !lan_of(d, &r.key) && (l = begin(d, &r.key, k.iface, k.rank))) {
+            !lan_of(d, &r.key) && (l = lan_new(d, &r.key, k.iface, k.rank))) {
             l->spare = k.spare;
             take_part(d, &r.key, true); /* the interface may still be in the bridge */
         }
@@ -391,7 +391,7 @@ void ethernet_lan_env_close(struct daemon *d, const struct env *e)
     struct lan *l = lan_of(d, &e->def.id);
     (void)store_delete(d->store, STORE_ATTACHED, &e->def.id);
     if (l)
-        refuse(l, VI_ENOTFOUND, "the environment was removed");
+        refuse_attachment(l, VI_ENOTFOUND, "the environment was removed");
 }
 
 /* Frees l. */
@@ -416,10 +416,10 @@ static void follow_adoption(struct lan *l)
         return;
 
     struct lan *next =
-        lan_of(d, &successor->def.id) ? NULL : begin(d, &successor->def.id, l->iface, l->rank);
+        lan_of(d, &successor->def.id) ? NULL : lan_new(d, &successor->def.id, l->iface, l->rank);
     if (next) {
         next->spare = l->spare;
-        keep(next);
+        store_attachment(next);
     }
     detach(l);
 }
@@ -511,14 +511,14 @@ void ethernet_do_env_attach(struct daemon *d, struct rpc_call *call)
     } else if (!e->open) {
         rpc_error(call, VI_EAGAIN, "%s has no bridge on this host yet: try again in a moment",
                   e->def.name);
-    } else if (!(l = begin(d, &e->def.id, iface, (uint64_t)vi_clock_wall()))) {
+    } else if (!(l = lan_new(d, &e->def.id, iface, (uint64_t)vi_clock_wall()))) {
         rpc_error(call, VI_ENOMEM, "out of memory");
     } else {
         l->call = call;
         l->spare = spare;
         ask_socket(l);
         if (!l->asked)
-            refuse(l, VI_EIO, "the agent can't be asked now: try again in a moment");
+            refuse_attachment(l, VI_EIO, "the agent can't be asked now: try again in a moment");
     }
 }
 

@@ -41,7 +41,7 @@ static uint64_t short_id(const struct vi_id *host)
     return n | 1;
 }
 
-static void ask(struct declared *b, const struct env *e, uint64_t whom, vi_time now)
+static void ask_for_proof(struct declared *b, const struct env *e, uint64_t whom, vi_time now)
 {
     struct proof *p = &b->proof;
     if (now - p->nonce_at >= NONCE_FOR) {
@@ -163,7 +163,7 @@ void proof_turn(struct declared *b, const struct env *e, vi_time now)
         return;
     }
     if (!e->lan.proved && !is_taken(b->d, e))
-        ask(b, e, EVERYBODY, now);
+        ask_for_proof(b, e, EVERYBODY, now);
     p->next = now + (now - p->since < OFTEN_FOR ? OFTEN : SELDOM);
 }
 
@@ -211,7 +211,7 @@ int ethernet_may_take(struct daemon *d, const struct env *e, const struct vi_id 
     if (now - b->proof.asked_at >= AT_MOST_EVERY || !vi_id_equal(from, &b->proof.asked_whom)) {
         b->proof.asked_at = now;
         b->proof.asked_whom = *from;
-        ask(b, e, short_id(from), now);
+        ask_for_proof(b, e, short_id(from), now);
         declared_send(b, from, &(struct carry_message){.kind = CARRY_ASK, .env = b->env});
     }
     return vi_fail(

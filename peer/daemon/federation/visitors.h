@@ -20,6 +20,7 @@ struct visit_rule {
     unsigned access;     /* the rights that the caller needs in its own domain */
     const char *subject; /* the parameter that names it */
     const char *takes;   /* all parameters that are allowed */
+    enum { VISIT_PLAIN, VISIT_NEEDS_QUOTA, VISIT_NOTES_DISKS } also;
 };
 
 /* NULL: another domain may not call it. */

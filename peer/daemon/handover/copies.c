@@ -368,7 +368,7 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
         about_claimant(d, cf, g, &a.guest[0], daemon_now() - (vi_time)a.age_ms * VI_MSEC, !err);
 }
 
-static void ask(struct daemon *d, struct conflict *cf, const struct host_copy *c)
+static void ask_who_runs_it(struct daemon *d, struct conflict *cf, const struct host_copy *c)
 {
     struct whose_question q = {.here = c ? WHOSE_PAUSED_HERE : WHOSE_RUNS_HERE, .n = 1};
     struct asking *a = malloc(sizeof *a);
@@ -427,7 +427,7 @@ static void look_at(struct daemon *d, const struct hv_guest *g)
     if (!has && !c && !cf->asking && !stands_in(cf) && daemon_now() - cf->since > TOLD_FOR)
         cf->used = false;
     else if (!cf->asking && cf->next <= daemon_now())
-        ask(d, cf, c);
+        ask_who_runs_it(d, cf, c);
     if (c && g->state == HV_RUNNING)
         unpaused(d, cf, g);
     else if (c)
@@ -495,7 +495,7 @@ static void warn_of(struct daemon *d, const struct host_copy *c, const struct hv
                     c->name, host, g->name, d->me.name, others);
 }
 
-static void warn(struct daemon *d)
+static void warn_of_copies(struct daemon *d)
 {
     const struct host_copy *c, *one = NULL;
     unsigned pos = 0, n = 0;
@@ -529,7 +529,7 @@ void handover_copy_told(struct daemon *d, const struct vi_id *from, const struct
     if (cf && !cf->asking && !host_copy(d, &g->uuid)) {
         cf->peer = *from;
         memcpy(cf->mac, g->vifs[0].mac, 6);
-        ask(d, cf, NULL);
+        ask_who_runs_it(d, cf, NULL);
     }
 }
 
@@ -538,5 +538,5 @@ void handover_copies(struct daemon *d)
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         look_at(d, &host_guests(d)->guest[i]);
     forget_gone(d);
-    warn(d);
+    warn_of_copies(d);
 }

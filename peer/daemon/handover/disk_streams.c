@@ -38,7 +38,7 @@ struct disk_move {
     struct moving_disk line[HANDOVER_DISKS];
 };
 
-static struct disk_move *find(const struct daemon *d, const struct vi_id *handover)
+static struct disk_move *find_disk_move(const struct daemon *d, const struct vi_id *handover)
 {
     struct disk_move *m;
     LIST_FOREACH (m, &d->streams->disk_moves, link)
@@ -102,7 +102,7 @@ static void mirrored(struct moving_disk *l, int err, const char *why)
         disk_op_part(op, err, why);
 }
 
-static void release(struct disk_move *m)
+static void release_disk_move(struct disk_move *m)
 {
     struct transit *t;
     if (--m->refs > 0)
@@ -136,12 +136,12 @@ static void end_move(struct disk_move *m)
     m->refs++;
     for (unsigned i = 0; i < m->n; i++)
         end_line(&m->line[i]);
-    release(m);
+    release_disk_move(m);
 }
 
 void handover_disk_end(struct daemon *d, const struct vi_id *handover)
 {
-    struct disk_move *m = find(d, handover);
+    struct disk_move *m = find_disk_move(d, handover);
     if (m)
         end_move(m);
 }
@@ -167,7 +167,7 @@ void disk_streams_close(struct daemon *d)
 
 void disk_move_settle(struct daemon *d, const struct vi_id *handover)
 {
-    struct disk_move *m = find(d, handover);
+    struct disk_move *m = find_disk_move(d, handover);
     for (unsigned i = 0; m && i < m->n; i++)
         m->line[i].settled = true;
 }
@@ -205,7 +205,7 @@ static void on_stream_done(void *arg, enum disk_way way, int err, const char *wh
         if (!l->op || !l->streams.asked)
             was_cut(l);
     }
-    release(l->move);
+    release_disk_move(l->move);
 }
 
 /* ---- the source ---- */
@@ -222,7 +222,7 @@ static void on_mirrored(void *arg, int err, const char *detail)
     /* If one disk can't go, the guest and all of its disks stay. */
     if (err)
         end_move(m);
-    release(m);
+    release_disk_move(m);
 }
 
 static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
@@ -258,7 +258,7 @@ static void begin_copy(struct moving_disk *l)
 void disk_move_mirror(struct daemon *d, const struct handover_effect *fx, struct disk_op *op)
 {
     struct disk_move *m =
-        find(d, &fx->id) ? NULL : move_new(d, &fx->id, &fx->peer, fx->guest, true);
+        find_disk_move(d, &fx->id) ? NULL : move_new(d, &fx->id, &fx->peer, fx->guest, true);
     char why[HANDOVER_WHY];
     if (!m) {
         op->left++;
@@ -276,7 +276,7 @@ void disk_move_mirror(struct daemon *d, const struct handover_effect *fx, struct
         mirrored(l, err, why);
         end_move(m);
     }
-    release(m);
+    release_disk_move(m);
 }
 
 /* ---- the destination ---- */
@@ -287,7 +287,7 @@ static void on_served(void *arg, int err, const char *detail)
     if (err)
         broken(l, 0, "", detail);
     l->settled = true;
-    release(l->move);
+    release_disk_move(l->move);
 }
 
 static bool serve(struct moving_disk *l)
@@ -314,7 +314,7 @@ static bool serve(struct moving_disk *l)
 static int let_data_in(struct daemon *d, const struct vi_id *handover, const struct vi_id *peer,
                        unsigned i, bulk_done **done, void **done_arg)
 {
-    struct disk_move *m = find(d, handover);
+    struct disk_move *m = find_disk_move(d, handover);
     struct handover_view v;
     int fd;
     if (!handover_find(d->handovers, handover, &v))
@@ -330,7 +330,7 @@ static int let_data_in(struct daemon *d, const struct vi_id *handover, const str
         end_line(&m->line[i]);
     else
         packing_let_in(d, v.guest, &m->line[i].disk, *done_arg);
-    release(m);
+    release_disk_move(m);
     return fd;
 }
 
@@ -340,7 +340,7 @@ static int let_data_in(struct daemon *d, const struct vi_id *handover, const str
 static struct moving_disk *awaited(struct daemon *d, const struct vi_id *handover,
                                    const struct vi_id *peer, enum disk_way way, unsigned i)
 {
-    struct disk_move *m = find(d, handover);
+    struct disk_move *m = find_disk_move(d, handover);
     struct moving_disk *l = m && i < m->n ? &m->line[i] : NULL;
     return l && disk_line_awaits(&l->streams, peer, way) ? l : NULL;
 }
@@ -348,7 +348,7 @@ static struct moving_disk *awaited(struct daemon *d, const struct vi_id *handove
 static bool data_expected(struct daemon *d, const struct vi_id *handover, const struct vi_id *peer,
                           unsigned i)
 {
-    struct disk_move *m = find(d, handover);
+    struct disk_move *m = find_disk_move(d, handover);
     return host_disks(d)->ops && handover_expects_disk(d->handovers, handover, peer, i) &&
            (!m || (!m->source && !m->cancelled && i < m->n && !m->line[i].streams.asked &&
                    !m->line[i].settled));
@@ -409,7 +409,7 @@ static void tell_progress(struct disk_move *m)
 
 /* KiB/s that a stream should get. A new one, and one that uses 80 % of its limit, could use all of
  * the capacity; any other gets somewhat more than it uses. */
-static double wanted(const struct dial *dial, uint64_t *before, double had, double capacity)
+static double wanted_rate(const struct dial *dial, uint64_t *before, double had, double capacity)
 {
     struct bulk_figures f;
     net_dial_figures(dial, &f);
@@ -443,7 +443,7 @@ static void share_bandwidth(struct disk_move *m)
         had[n++] = &m->line[i].limit;
     }
     for (unsigned i = 0; i < n; i++) {
-        want[i] = wanted(dials[i], before[i], *had[i], capacity);
+        want[i] = wanted_rate(dials[i], before[i], *had[i], capacity);
         shares[i] = 1;
     }
     policy_divide(capacity, n, want, shares, part);
@@ -475,7 +475,7 @@ void handover_disks_turn(struct daemon *d, vi_time now)
 void handover_disk_figures(const struct daemon *d, const struct vi_id *handover,
                            struct disk_figures *f)
 {
-    const struct disk_move *m = find(d, handover);
+    const struct disk_move *m = find_disk_move(d, handover);
     const struct transit *t = handover_transit((struct daemon *)d, handover);
     memset(f, 0, sizeof *f);
     f->bytes = t ? t->disk_bytes : 0;

@@ -191,8 +191,9 @@ static int admit_one(struct daemon *d, const struct vi_id *peer, const struct ha
     return 0;
 }
 
-static int judge(struct daemon *d, const struct vi_id *peer, const struct handover_guest *g,
-                 struct vi_id bases[HANDOVER_DISKS], char *why, size_t cap)
+static int judge_offered_disks(struct daemon *d, const struct vi_id *peer,
+                               const struct handover_guest *g, struct vi_id bases[HANDOVER_DISKS],
+                               char *why, size_t cap)
 {
     uint64_t sectors = 0, promised = host_disk_room_promised(d, NULL);
     int err = 0;
@@ -227,7 +228,7 @@ static void on_listed(void *arg, int err)
     struct vi_id bases[HANDOVER_DISKS] = {0};
     char why[HANDOVER_WHY] = "disk management is not available on this host";
     if (!err)
-        err = judge(a->d, &a->peer, &a->guest, bases, why, sizeof why);
+        err = judge_offered_disks(a->d, &a->peer, &a->guest, bases, why, sizeof why);
     a->done(a->arg, err, err ? why : "", bases);
     free(a);
 }
@@ -348,8 +349,8 @@ static void on_part(void *arg, int err, const char *detail)
     disk_op_part(op, err, detail);
 }
 
-static int ask(struct daemon *d, const struct handover_effect *fx, const struct handover_disk *k,
-               struct disk_op *op)
+static int ask_disk_layer(struct daemon *d, const struct handover_effect *fx,
+                          const struct handover_disk *k, struct disk_op *op)
 {
     struct disks *s = host_disks(d)->ops;
     const struct vi_id *h = &fx->id;
@@ -388,7 +389,7 @@ static int ask_for_standby(struct daemon *d, const struct handover_effect *fx,
         return s->ops->standby_step(s, copy, &k->id, DISK_STEP_PROMOTE, on_part, op);
     case HANDOVER_OP_MIRROR:
     case HANDOVER_OP_COMPLETE: disk_op_part(op, 0, ""); return 0;
-    default: return ask(d, fx, k, op);
+    default: return ask_disk_layer(d, fx, k, op);
     }
 }
 
@@ -400,7 +401,7 @@ static void ask_all(struct daemon *d, const struct handover_effect *fx, const st
         int err;
         op->left++;
         err = copy ? ask_for_standby(d, fx, copy, &fx->guest->disks[i], op)
-                   : ask(d, fx, &fx->guest->disks[i], op);
+                   : ask_disk_layer(d, fx, &fx->guest->disks[i], op);
         if (err)
             disk_op_part(op, err, "disk management is not available on this host");
     }

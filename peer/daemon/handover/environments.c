@@ -83,7 +83,8 @@ void handover_expect(struct daemon *d, const struct handover_effect *fx, bool on
  * may need its network to get that far, for example with its root on iSCSI. */
 #define SUSPEND_TAKES (50 * VI_MSEC)
 
-static void tell(struct daemon *d, const struct handover_guest *g, enum ethernet_pause step)
+static void tell_switches_of_pause(struct daemon *d, const struct handover_guest *g,
+                                   enum ethernet_pause step)
 {
     struct hv_description desc;
     if (g->off)
@@ -107,7 +108,7 @@ static void tell_in(struct daemon *d, const struct vi_id *id, enum handover_stat
     struct handover_view v;
 
     if (handover_find(d->handovers, id, &v) && !v.over && v.state == state)
-        tell(d, v.guest, step);
+        tell_switches_of_pause(d, v.guest, step);
 }
 
 void handover_frames_stop(struct daemon *d, struct transit *t)
@@ -124,7 +125,7 @@ void handover_frames_turn(struct daemon *d, struct transit *t, vi_time now)
 
     t->copying.suspend_due = 0;
     if (handover_find(d->handovers, &t->id, &v))
-        tell(d, v.guest, ETHERNET_GOES_ON);
+        tell_switches_of_pause(d, v.guest, ETHERNET_GOES_ON);
 }
 
 void handover_frames_suspended(struct daemon *d, struct transit *t)
@@ -158,7 +159,7 @@ static void tell_if_latest(struct daemon *d, const struct handover_effect *fx,
         if (!v.over && may_hold(v.state) && !vi_id_equal(&v.id, &fx->id) &&
             vi_id_equal(&v.guest->uuid, &fx->guest->uuid))
             return;
-    tell(d, fx->guest, step);
+    tell_switches_of_pause(d, fx->guest, step);
 }
 
 void handover_frames_follow(struct daemon *d, const struct handover_effect *fx)
@@ -174,7 +175,7 @@ void handover_frames_follow(struct daemon *d, const struct handover_effect *fx)
     switch (fx->state) {
     case HANDOVER_SOURCE_RESUMING: tell_if_latest(d, fx, ETHERNET_RESUMES); break;
     case HANDOVER_SOURCE_ABORTED: tell_if_latest(d, fx, ETHERNET_RESUMED); break;
-    case HANDOVER_DEST_RESTORING: tell(d, fx->guest, ETHERNET_ARRIVES); break;
+    case HANDOVER_DEST_RESTORING: tell_switches_of_pause(d, fx->guest, ETHERNET_ARRIVES); break;
     case HANDOVER_DEST_RUNNING: tell_if_latest(d, fx, ETHERNET_ARRIVED); break;
     case HANDOVER_SOURCE_DESTROYING:
     case HANDOVER_DEST_ABORTING: tell_if_latest(d, fx, ETHERNET_GONE); break;

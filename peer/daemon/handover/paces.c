@@ -145,7 +145,7 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
     free(a);
 }
 
-static void ask(struct daemon *d, const struct vi_id *guest, const struct vi_id *from)
+static void ask_for_pace(struct daemon *d, const struct vi_id *guest, const struct vi_id *from)
 {
     struct asking *a = malloc(sizeof *a);
 
@@ -162,5 +162,5 @@ void handover_paces_over(struct daemon *d, const struct handover_effect *fx,
     if (fx->role == HANDOVER_SOURCE && t)
         measured(d, fx, t);
     else if (fx->role == HANDOVER_DESTINATION && !fx->err && net_is_member(d, &fx->peer))
-        ask(d, &fx->guest->uuid, &fx->peer);
+        ask_for_pace(d, &fx->guest->uuid, &fx->peer);
 }

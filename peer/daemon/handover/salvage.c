@@ -25,7 +25,7 @@ struct salvage {
     } disk[HANDOVER_DISKS];
 };
 
-static struct salvage *find(const struct daemon *d, const struct vi_id *handover)
+static struct salvage *find_salvage(const struct daemon *d, const struct vi_id *handover)
 {
     struct salvage *s;
     LIST_FOREACH (s, &d->streams->salvages, link)
@@ -59,7 +59,7 @@ int salvage_order(struct daemon *d, const struct vi_id *handover)
 
 bool salvage_is_ordered(const struct daemon *d, const struct vi_id *handover)
 {
-    return find(d, handover) != NULL;
+    return find_salvage(d, handover) != NULL;
 }
 
 bool handover_salvages(const struct daemon *d, const struct vi_id *guest)
@@ -100,7 +100,7 @@ static void record_ranges(struct daemon *d, const struct handover_view *v, const
 void salvage_lost(struct daemon *d, const struct vi_id *handover, const char *disk,
                   const struct disk_damage *damage)
 {
-    struct salvage *s = find(d, handover);
+    struct salvage *s = find_salvage(d, handover);
     struct handover_view v;
     if (!s || s->n == HANDOVER_DISKS || !handover_find(d->handovers, handover, &v))
         return;
@@ -116,7 +116,7 @@ void salvage_lost(struct daemon *d, const struct vi_id *handover, const char *di
 
 void salvage_write(const struct daemon *d, const struct vi_id *handover, struct vi_writer *w)
 {
-    const struct salvage *s = find(d, handover);
+    const struct salvage *s = find_salvage(d, handover);
     vi_write_str(w, "lost");
     vi_write_array(w, s->n);
     for (unsigned i = 0; i < s->n; i++) {

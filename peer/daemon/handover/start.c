@@ -54,8 +54,8 @@ static void not_begun(struct beginning *b, int err, const char *why)
     free(b);
 }
 
-static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *id,
-                   const struct vi_id *guest)
+static void answer_with_handover(struct daemon *d, struct rpc_call *call, const struct vi_id *id,
+                                 const struct vi_id *guest)
 {
     const struct hv_guest *g = host_guest(d, guest);
     char text[VI_ID_TEXT];
@@ -73,7 +73,7 @@ static void begun(struct beginning *b, const struct vi_id *id)
     handover_reason(b->d, id, b->reason, !b->call, &b->wish);
     second_copy_judge(b->d, id);
     if (b->call)
-        answer(b->d, b->call, id, &b->guest);
+        answer_with_handover(b->d, b->call, id, &b->guest);
     LIST_REMOVE(b, link);
     free(b);
 }
@@ -280,7 +280,7 @@ static void hand_to_core(struct beginning *b, const struct handover_guest *guest
 }
 
 /* If the guest has disks that migrate with it, the agent has just listed them. */
-static void begin(struct beginning *b)
+static void begin_handover(struct beginning *b)
 {
     static struct handover_guest guest;
     const struct hv_guest *have = host_guest(b->d, &b->guest);
@@ -330,7 +330,7 @@ static void on_disks(void *arg, int err)
     else if (err)
         not_begun(b, err, "disk management is not available on this host");
     else
-        (b->off ? begin_off : begin)(b);
+        (b->off ? begin_off : begin_handover)(b);
 }
 
 static void begin_with_disks(struct beginning *b)
@@ -488,7 +488,7 @@ bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_
     while (handover_next(d->handovers, &pos, &v))
         if (!v.over && v.role == HANDOVER_SOURCE && vi_id_equal(&v.guest->uuid, guest) &&
             (!peer || vi_id_equal(&v.peer, peer)) && v.state != HANDOVER_SOURCE_ABORTED) {
-            answer(d, call, &v.id, guest);
+            answer_with_handover(d, call, &v.id, guest);
             return true;
         }
     LIST_FOREACH (b, &d->streams->beginnings, link)

@@ -63,8 +63,8 @@ static void send_from_new_port(const struct mesh_addr *to, const uint8_t nonce[E
     close(fd);
 }
 
-static struct checkup_probe *begin(struct daemon *d, const struct gossip_member *from,
-                                   const uint8_t nonce[ECHO_NONCE], vi_time now)
+static struct checkup_probe *begin_probe(struct daemon *d, const struct gossip_member *from,
+                                         const uint8_t nonce[ECHO_NONCE], vi_time now)
 {
     struct checkup_probe *p = d->net->probe;
     struct sockaddr_storage ss;
@@ -124,7 +124,7 @@ int net_checkup_answer(struct daemon *d, const struct vi_id *from, const uint8_t
         return VI_EREFUSED;
     p = probe_of(d, body);
     if (!p)
-        p = begin(d, &m, body, now);
+        p = begin_probe(d, &m, body, now);
     if (!p)
         return VI_EAGAIN;
     if (!is_over(p, now))
@@ -192,7 +192,7 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct ask
     vi_close(w);
 }
 
-static void finish(void *state)
+static void answer_doctor(void *state)
 {
     struct checkup_run *r = state;
     struct daemon *d = r->d;
@@ -231,7 +231,7 @@ static const struct gather_kind checkup_gathering = {.method = CALL_CHECKUP,
                                                      .size = sizeof(struct checkup_run),
                                                      .question = ask_member,
                                                      .answer = take_answer,
-                                                     .done = finish};
+                                                     .done = answer_doctor};
 
 /* Chooses members at random, each with the same probability. */
 static void choose(struct checkup_run *r)

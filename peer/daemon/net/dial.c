@@ -99,14 +99,14 @@ static bool key_of(struct daemon *d, const struct vi_id *peer, uint8_t x[CERT_KE
 
 /* ---- the end ---- */
 
-static void release(struct dial *l)
+static void free_if_unused(struct dial *l)
 {
     if (!l->over || l->asking || l->again)
         return;
     free(l);
 }
 
-static void end(struct dial *l, int err, const char *why, uint64_t bytes)
+static void end_dial(struct dial *l, int err, const char *why, uint64_t bytes)
 {
     bulk_done *done = l->done;
     void *arg = l->arg;
@@ -114,7 +114,7 @@ static void end(struct dial *l, int err, const char *why, uint64_t bytes)
     l->over = true;
     if (l->again)
         bulk_cancel(l->again);
-    release(l);
+    free_if_unused(l);
     done(arg, err, why, bytes);
 }
 
@@ -131,7 +131,7 @@ static void end_unopened(struct dial *l, int err, const char *why)
                  net_member_name(l->d, &l->peer), mesh_addr_format(&to, at));
         why = text;
     }
-    end(l, err, why, 0);
+    end_dial(l, err, why, 0);
 }
 
 static void on_done(void *arg, int err, const char *why, uint64_t bytes)
@@ -145,7 +145,7 @@ static void on_done(void *arg, int err, const char *why, uint64_t bytes)
     /* Whatever went wrong before the stream was open, the next way is tried: another machine may
      * have that address. */
     if (l->cancelled || open) {
-        end(l, l->cancelled ? VI_ECANCELED : err, why, bytes);
+        end_dial(l, l->cancelled ? VI_ECANCELED : err, why, bytes);
         return;
     }
     if (l->stage == RELAY) {
@@ -235,7 +235,7 @@ static void on_again_done(void *arg, int err, const char *why, uint64_t bytes)
         vi_log(VI_LOG_INFO, "stream", "to %s: the connection broke, and a new one is made",
                net_member_name(l->d, &l->peer));
     }
-    release(l);
+    free_if_unused(l);
 }
 
 /* ---- attempts ---- */
@@ -285,7 +285,7 @@ static void answered(struct dial *l, enum stage stage, int err)
         bulk_cancel(l->again);
         count_refusal(l);
     }
-    release(l);
+    free_if_unused(l);
 }
 
 static void on_reverse_answer(void *arg, int err, const uint8_t *body, size_t len)
@@ -302,8 +302,8 @@ static void on_join_answer(void *arg, int err, const uint8_t *body, size_t len)
     answered(arg, RELAY, err);
 }
 
-static int ask(struct dial *l, const struct vi_id *whom, unsigned method, const uint8_t *body,
-               size_t len, call_done *done)
+static int ask_for_help(struct dial *l, const struct vi_id *whom, unsigned method,
+                        const uint8_t *body, size_t len, call_done *done)
 {
     int err = calls_ask(l->d->calls, daemon_now(), whom, method, body, len, done, l);
     l->asking += err == 0;
@@ -316,8 +316,8 @@ static int ask_to_connect(struct dial *l, enum bulk_hello kind)
     memcpy(body + 1, l->token, BULK_TOKEN);
     memcpy(body + 1 + BULK_TOKEN, l->relay.b, VI_ID_SIZE);
     memcpy(body + CONNECT_HEAD, l->purpose, l->purpose_len);
-    return ask(l, &l->peer, CALL_CONNECT, body, CONNECT_HEAD + l->purpose_len,
-               kind == BULK_JOIN ? on_join_answer : on_reverse_answer);
+    return ask_for_help(l, &l->peer, CALL_CONNECT, body, CONNECT_HEAD + l->purpose_len,
+                        kind == BULK_JOIN ? on_join_answer : on_reverse_answer);
 }
 
 static int copy_fd(const struct dial *l)
@@ -382,11 +382,11 @@ static void on_splice(void *arg, int err, const uint8_t *body, size_t len)
     if (l->over || is_open(l)) {
         if (!l->over && !err && address_of(d, &l->relay, &to, &likely))
             (void)join_at_relay(l, &to);
-        release(l);
+        free_if_unused(l);
         return;
     }
     if (l->cancelled) {
-        end(l, VI_ECANCELED, "given up", 0);
+        end_dial(l, VI_ECANCELED, "given up", 0);
         return;
     }
     if (err || !address_of(d, &l->relay, &to, &likely)) {
@@ -396,7 +396,7 @@ static void on_splice(void *arg, int err, const uint8_t *body, size_t len)
         return;
     }
     if (!join_at_relay(l, &to))
-        end(l, VI_ENOMEM, "out of memory", 0);
+        end_dial(l, VI_ENOMEM, "out of memory", 0);
 }
 
 static int through_relay(struct dial *l)
@@ -407,7 +407,7 @@ static int through_relay(struct dial *l)
     vi_rng_bytes(&l->d->rng, l->token, sizeof l->token);
     memcpy(body, l->token, BULK_TOKEN);
     memcpy(body + BULK_TOKEN, l->peer.b, VI_ID_SIZE);
-    int err = ask(l, &l->relay, CALL_SPLICE, body, sizeof body, on_splice);
+    int err = ask_for_help(l, &l->relay, CALL_SPLICE, body, sizeof body, on_splice);
     l->splicing = !err;
     return err;
 }
@@ -429,7 +429,7 @@ static void attempt(struct dial *l, const char *why)
     }
     /* If the first attempt can't begin, net_dial() returns the error. */
     if (!l->bulk && l->stage != RELAY && why)
-        end(l, VI_ENOMEM, "out of memory", 0);
+        end_dial(l, VI_ENOMEM, "out of memory", 0);
 }
 
 struct dial *net_dial(struct daemon *d, const struct vi_id *peer, const void *purpose, size_t len,

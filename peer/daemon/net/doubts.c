@@ -37,7 +37,7 @@ const struct doubt *doubted_at(const struct doubted *m, unsigned i)
     return i < m->n ? &m->ring[(m->total - m->n + i) % DOUBTS_EACH] : NULL;
 }
 
-static struct doubted *find(const struct doubts *s, const struct vi_id *id)
+static struct doubted *find_doubted(const struct doubts *s, const struct vi_id *id)
 {
     for (unsigned i = 0; i < s->n; i++)
         if (vi_id_equal(&s->of[i]->id, id))
@@ -47,7 +47,7 @@ static struct doubted *find(const struct doubts *s, const struct vi_id *id)
 
 const struct doubted *doubts_find(const struct doubts *s, const struct vi_id *id)
 {
-    return find(s, id);
+    return find_doubted(s, id);
 }
 
 const struct doubted *doubts_next(const struct doubts *s, size_t *pos)
@@ -82,10 +82,10 @@ static struct doubted *place(struct doubts *s)
     return s->of[best];
 }
 
-static struct doubt *begin(struct doubts *s, const struct gossip_effect *fx, vi_time now,
-                           vi_time wall, unsigned health)
+static struct doubt *begin_doubt(struct doubts *s, const struct gossip_effect *fx, vi_time now,
+                                 vi_time wall, unsigned health)
 {
-    struct doubted *m = find(s, &fx->id);
+    struct doubted *m = find_doubted(s, &fx->id);
     struct doubt *b;
     if (!m) {
         m = place(s);
@@ -110,7 +110,8 @@ static void confirm(struct doubt *b, const struct vi_id *by)
         b->confirmers[b->n_confirmers++] = *by;
 }
 
-static void end(struct doubt *b, enum doubt_end how, const struct gossip_effect *fx, vi_time now)
+static void end_doubt(struct doubt *b, enum doubt_end how, const struct gossip_effect *fx,
+                      vi_time now)
 {
     b->ended = now;
     b->end = how;
@@ -119,14 +120,14 @@ static void end(struct doubt *b, enum doubt_end how, const struct gossip_effect 
 
 /* Applies a change to the member's open doubt, or begins one. Returns NULL if there is none
  * after it. */
-static struct doubt *apply(struct doubts *s, const struct gossip_effect *fx, struct doubt *open,
-                           vi_time now, vi_time wall, unsigned health)
+static struct doubt *apply_change(struct doubts *s, const struct gossip_effect *fx,
+                                  struct doubt *open, vi_time now, vi_time wall, unsigned health)
 {
     switch (fx->change) {
-    case GOSSIP_SUSPECTED: return begin(s, fx, now, wall, health);
+    case GOSSIP_SUSPECTED: return begin_doubt(s, fx, now, wall, health);
     case GOSSIP_GOODBYE:
         if (!open)
-            open = begin(s, fx, now, wall, health);
+            open = begin_doubt(s, fx, now, wall, health);
         if (open)
             open->left = now;
         return open;
@@ -140,15 +141,15 @@ static struct doubt *apply(struct doubts *s, const struct gossip_effect *fx, str
         return open;
     case GOSSIP_REFUTED:
         if (open)
-            end(open, DOUBT_REFUTED, fx, now);
+            end_doubt(open, DOUBT_REFUTED, fx, now);
         return open;
     case GOSSIP_UP:
         if (open)
-            end(open, DOUBT_BACK, fx, now);
+            end_doubt(open, DOUBT_BACK, fx, now);
         return open;
     case GOSSIP_FORGOTTEN:
         if (open)
-            end(open, DOUBT_FORGOTTEN, fx, now);
+            end_doubt(open, DOUBT_FORGOTTEN, fx, now);
         return open;
     default: return NULL;
     }
@@ -157,12 +158,12 @@ static struct doubt *apply(struct doubts *s, const struct gossip_effect *fx, str
 const struct doubt *doubts_note(struct doubts *s, const struct gossip_effect *fx, const char *name,
                                 vi_time now, vi_time wall, unsigned health)
 {
-    struct doubted *m = find(s, &fx->id);
+    struct doubted *m = find_doubted(s, &fx->id);
     struct doubt *open = m ? newest(m) : NULL;
     if (open && open->ended)
         open = NULL;
-    open = apply(s, fx, open, now, wall, health);
-    m = open || m ? find(s, &fx->id) : NULL;
+    open = apply_change(s, fx, open, now, wall, health);
+    m = open || m ? find_doubted(s, &fx->id) : NULL;
     if (m && name[0])
         snprintf(m->name, sizeof m->name, "%s", name);
     if (m && open)

@@ -18,7 +18,7 @@ static size_t ip_bytes(uint8_t family)
     return family == 6 ? 16 : family == 4 ? 4 : 0;
 }
 
-static size_t put(const struct mesh_addr *a, uint8_t *out)
+static size_t encode_address(const struct mesh_addr *a, uint8_t *out)
 {
     size_t n = ip_bytes(a->family);
     out[0] = n ? a->family : 0;
@@ -30,12 +30,12 @@ static size_t put(const struct mesh_addr *a, uint8_t *out)
 
 size_t echo_answer_write(const struct echo_answer *a, uint8_t out[ECHO_ANSWER_MAX])
 {
-    size_t n = put(&a->to, out);
-    return n + put(&a->seen, out + n);
+    size_t n = encode_address(&a->to, out);
+    return n + encode_address(&a->seen, out + n);
 }
 
 /* Returns how many bytes it has read; 0: they are no address. */
-static size_t get(struct mesh_addr *a, const uint8_t *data, size_t len)
+static size_t decode_address(struct mesh_addr *a, const uint8_t *data, size_t len)
 {
     size_t n = len ? ip_bytes(data[0]) : 0;
     memset(a, 0, sizeof *a);
@@ -49,6 +49,6 @@ static size_t get(struct mesh_addr *a, const uint8_t *data, size_t len)
 
 int echo_answer_read(struct echo_answer *a, const uint8_t *data, size_t len)
 {
-    size_t n = get(&a->to, data, len);
-    return n && get(&a->seen, data + n, len - n) == len - n && len > n ? 0 : VI_EPROTO;
+    size_t n = decode_address(&a->to, data, len);
+    return n && decode_address(&a->seen, data + n, len - n) == len - n && len > n ? 0 : VI_EPROTO;
 }

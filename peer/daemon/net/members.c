@@ -139,7 +139,7 @@ void net_members_changed(struct daemon *d, const struct gossip_effect *fx)
 /* ---- this host itself ---- */
 
 /* What is wrong between this host and all others; the gravest counts. */
-static void warn(struct daemon *d, bool aside)
+static void warn_of_reachability(struct daemon *d, bool aside)
 {
     const char *text =
         aside ? "this host's own probes fail: it judges nobody and may be removed by others until "
@@ -163,7 +163,7 @@ void net_members_turn(struct daemon *d, vi_time now)
         d->net->aside_since = 0;
     else if (!d->net->aside_since)
         d->net->aside_since = now;
-    warn(d, g.aside);
+    warn_of_reachability(d, g.aside);
 }
 
 void net_write_standing(struct daemon *d, struct vi_writer *w)

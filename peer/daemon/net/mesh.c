@@ -125,8 +125,8 @@ static bool awaits_rights_of(const struct daemon *d, const struct vi_id *asker, 
     return needs_right && net_is_member(d, asker) && !net_is_listed(d, asker);
 }
 
-static int answer(void *arg, const struct vi_id *from, unsigned method, const uint8_t *body,
-                  size_t len, uint8_t *out)
+static int answer_question(void *arg, const struct vi_id *from, unsigned method,
+                           const uint8_t *body, size_t len, uint8_t *out)
 {
     struct daemon *d = arg;
     int n = net_gate_call(d, from, method);
@@ -146,11 +146,11 @@ static int answer(void *arg, const struct vi_id *from, unsigned method, const ui
 static int on_question(void *arg, const struct vi_id *from, unsigned method, const uint8_t *body,
                        size_t len, uint8_t *out)
 {
-    int n = answer(arg, from, method, body, len, out);
+    int n = answer_question(arg, from, method, body, len, out);
 #ifdef VIOLIN_FAULTS
     uint8_t *unheard = getenv("VIOLIN_REPEATS") ? malloc(call_size_max(method)) : NULL;
     if (unheard && n != CALL_LATER)
-        (void)answer(arg, from, method, body, len, unheard);
+        (void)answer_question(arg, from, method, body, len, unheard);
     free(unheard);
 #endif
     return n;

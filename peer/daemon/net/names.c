@@ -56,7 +56,7 @@ struct names *names_new(names_lookup *lookup, int wake)
     return n;
 }
 
-static void release(struct job *j)
+static void release_job(struct job *j)
 {
     if (atomic_fetch_sub(&j->users, 1) > 1)
         return;
@@ -68,11 +68,11 @@ void names_free(struct names *n)
 {
     for (unsigned i = 0; n && i < NAMES_MOST; i++)
         if (n->name[i].job)
-            release(n->name[i].job);
+            release_job(n->name[i].job);
     free(n);
 }
 
-static void *run(void *arg)
+static void *look_up_in_thread(void *arg)
 {
     struct job *j = arg;
     uint64_t one = 1;
@@ -81,20 +81,20 @@ static void *run(void *arg)
     if (write(j->wake, &one, sizeof one) < 0) {
         /* the event loop looks every second anyway */
     }
-    release(j);
+    release_job(j);
     return NULL;
 }
 
-static bool start(struct job *j)
+static bool start_thread(struct job *j)
 {
     pthread_t thread;
-    if (vi_thread_start(&thread, run, j))
+    if (vi_thread_start(&thread, look_up_in_thread, j))
         return false;
     pthread_detach(thread);
     return true;
 }
 
-static void begin(struct names *n, struct name *e, vi_time now)
+static void begin_lookup(struct names *n, struct name *e, vi_time now)
 {
     struct job *j = n->running < THREADS_MOST ? calloc(1, sizeof *j) : NULL;
     if (!j)
@@ -103,9 +103,9 @@ static void begin(struct names *n, struct name *e, vi_time now)
     j->wake = dup(n->wake);
     memcpy(j->text, e->text, sizeof j->text);
     atomic_init(&j->users, 2);
-    if (j->wake < 0 || !start(j)) {
+    if (j->wake < 0 || !start_thread(j)) {
         atomic_store(&j->users, 1);
-        release(j);
+        release_job(j);
         e->next = now + GAP_FIRST;
         return;
     }
@@ -114,7 +114,7 @@ static void begin(struct names *n, struct name *e, vi_time now)
 }
 
 /* Old addresses stay if a lookup fails: they are better than none. */
-static void finish(struct names *n, struct name *e, vi_time now)
+static void take_lookup_result(struct names *n, struct name *e, vi_time now)
 {
     struct job *j = e->job;
     if (!j || !atomic_load(&j->done))
@@ -128,7 +128,7 @@ static void finish(struct names *n, struct name *e, vi_time now)
     e->gap = 2 * e->gap < GAP_MOST ? 2 * e->gap : GAP_MOST;
     e->job = NULL;
     n->running--;
-    release(j);
+    release_job(j);
 }
 
 /* If all entries are taken, the one goes for which nobody has asked for the longest time. */
@@ -137,7 +137,7 @@ static struct name *entry(struct names *n, const char *text, vi_time now)
     struct name *old = NULL;
     for (unsigned i = 0; i < NAMES_MOST; i++) {
         struct name *e = &n->name[i];
-        finish(n, e, now);
+        take_lookup_result(n, e, now);
         if (!strcmp(e->text, text))
             return e;
         if (!e->job && (!old || !e->text[0] || (old->text[0] && e->asked < old->asked)))
@@ -170,7 +170,7 @@ unsigned names_find(struct names *n, vi_time now, const char *text,
     }
     e->asked = now;
     if (!e->job && now >= e->next)
-        begin(n, e, now);
+        begin_lookup(n, e, now);
     memcpy(out, e->found, sizeof e->found);
     if (!e->n && e->why[0])
         *why = e->why;

@@ -23,7 +23,7 @@ bool net_reached(struct daemon *d, const struct vi_id *peer)
     return (mesh_peer_find(mesh_io_core(d->mesh), peer, &p) && p.up) || net_is_alive(d, peer);
 }
 
-static void add(struct daemon *d, const struct seed *s)
+static void add_seed(struct daemon *d, const struct seed *s)
 {
     struct net_seed *to = &d->net->seed[d->net->n_seeds];
     struct vi_id id;
@@ -42,7 +42,7 @@ static void add_joined(struct daemon *d)
     struct seed seeds[IDENTITY_SEEDS];
     unsigned n = identity_seeds(d->cfg.state_dir, seeds, IDENTITY_SEEDS);
     for (unsigned i = 0; i < n; i++)
-        add(d, &seeds[i]);
+        add_seed(d, &seeds[i]);
 }
 
 /* The seeds are those of the configuration and then the ones that this host joined with. */
@@ -54,7 +54,7 @@ void net_seeds_open(struct daemon *d)
             vi_log(VI_LOG_WARN, "mesh", "seeds: `%.60s…` does not have the form KEY@HOST:PORT",
                    d->cfg.seeds[i]);
         else
-            add(d, &s);
+            add_seed(d, &s);
     add_joined(d);
 }
 

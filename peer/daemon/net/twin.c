@@ -41,7 +41,8 @@ void twin_init(struct twin *t, const uint8_t secret[32], struct vi_rng *rng)
     vi_rng_id(rng, &t->mine[1]);
 }
 
-static void put(struct twin *t, const struct mesh_addr *to, const struct vi_id *yours, bool wants)
+static void queue_datagram(struct twin *t, const struct mesh_addr *to, const struct vi_id *yours,
+                           bool wants)
 {
     uint8_t out[TWIN_DATAGRAM] = {TWIN_PACKET}, b[BODY] = {VERSION};
     b[1] =
@@ -84,7 +85,7 @@ void twin_tick(struct twin *t, vi_time now)
             continue;
         t->ask[i].left--;
         t->ask[i].next = now + TWIN_EVERY;
-        put(t, &t->ask[i].to, &none, true);
+        queue_datagram(t, &t->ask[i].to, &none, true);
     }
 }
 
@@ -108,8 +109,8 @@ static bool may_answer(struct twin *t, vi_time now)
     return t->answers++ < TWIN_ANSWERS;
 }
 
-static void take(struct twin *t, vi_time now, const struct mesh_addr *from,
-                 const struct twin_facts *f)
+static void note_other_twin(struct twin *t, vi_time now, const struct mesh_addr *from,
+                            const struct twin_facts *f)
 {
     t->other = *f;
     t->other_at = *from;
@@ -144,8 +145,8 @@ bool twin_datagram(struct twin *t, vi_time now, const struct mesh_addr *from, co
         return false; /* our own datagram has come back */
     proved = vi_id_equal(&yours, &t->mine[0]) || vi_id_equal(&yours, &t->mine[1]);
     if (proved)
-        take(t, now, from, &f);
+        note_other_twin(t, now, from, &f);
     if ((b[1] & WANTS) && may_answer(t, now))
-        put(t, from, &mine, !proved);
+        queue_datagram(t, from, &mine, !proved);
     return proved;
 }

@@ -143,7 +143,7 @@ static void fall_silent(struct daemon *d)
                 mesh_addr_format(&x->original, at));
 }
 
-static void judge(struct daemon *d)
+static void judge_which_is_copy(struct daemon *d)
 {
     struct net_twins *x = &d->net->twins;
     if (twin_compare(&x->t.me, &x->t.other) > 0) {
@@ -168,7 +168,7 @@ void net_twin_heard(void *arg, const struct mesh_addr *from, const uint8_t *data
 {
     struct daemon *d = arg;
     if (!d->stopping && twin_datagram(&d->net->twins.t, daemon_now(), from, data, len))
-        judge(d);
+        judge_which_is_copy(d);
 }
 
 void net_twins_foreign(struct daemon *d, const struct gossip_effect *fx)
@@ -241,7 +241,7 @@ static void warn_of_others(struct daemon *d)
     daemon_warn(d, WARN_COPY, NULL);
 }
 
-static void warn(struct daemon *d, vi_time now)
+static void warn_of_twin(struct daemon *d, vi_time now)
 {
     struct net_twins *x = &d->net->twins;
     static const struct mesh_addr none;
@@ -306,7 +306,7 @@ void net_twins_turn(struct daemon *d, vi_time now)
         x->next_ask = now + ASK_EVERY;
         twin_ask(&x->t, now, &x->before);
     }
-    warn(d, now);
+    warn_of_twin(d, now);
 }
 
 vi_time net_twins_deadline(const struct daemon *d)

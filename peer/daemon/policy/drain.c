@@ -152,7 +152,7 @@ static bool is_stuck(const struct daemon *d)
     return daemon_now() - d->orders->left_at > STUCK_FOR;
 }
 
-static void fill(struct daemon *d, struct drainword *w)
+static void describe_drain(struct daemon *d, struct drainword *w)
 {
     char rule[POLICY_RULE_TEXT];
     unsigned ruled_out = 0;
@@ -213,7 +213,7 @@ static void add_staying(char *list, size_t cap, const char *name, const char *wh
         list[len] = '\0';
 }
 
-static void warn(struct daemon *d, unsigned here)
+static void warn_of_slow_drain(struct daemon *d, unsigned here)
 {
     static struct drainword w;
     vi_time wall = vi_clock_wall(), left = d->orders->drain_until - wall,
@@ -226,7 +226,7 @@ static void warn(struct daemon *d, unsigned here)
         daemon_warn(d, WARN_DRAIN, NULL);
         return;
     }
-    fill(d, &w);
+    describe_drain(d, &w);
     for (unsigned i = 0; i < w.n && i < 2; i++)
         add_staying(list, sizeof list, w.guest[i].name, w.guest[i].why);
     if (!is_late)
@@ -277,7 +277,7 @@ void policy_drain_turn(struct daemon *d, vi_time now)
     if (host_drained(d) && !d->orders->drain_told)
         tell_drained(d);
     d->orders->drain_told = host_drained(d);
-    warn(d, here);
+    warn_of_slow_drain(d, here);
     if (here && !d->orders->drain_within)
         policy_evacuate_turn(d, now);
 }
@@ -304,8 +304,8 @@ static void write_list(struct vi_writer *w, const char *key, const struct drainw
 }
 
 /* left: NULL if the host doesn't tell. */
-static void answer(struct rpc_call *call, const char *host, const struct drainword *x,
-                   const struct drainword *left)
+static void answer_with_drain(struct rpc_call *call, const char *host, const struct drainword *x,
+                              const struct drainword *left)
 {
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", host);
@@ -327,7 +327,7 @@ static void answer(struct rpc_call *call, const char *host, const struct drainwo
 
 /* ---- ordered ---- */
 
-static void begin(struct daemon *d, const struct drainword_order *o, const char *by)
+static void begin_drain(struct daemon *d, const struct drainword_order *o, const char *by)
 {
     /* `violin drain` without options on a host that is being drained only shows how far it is. */
     bool anew = !d->orders->drain_until,
@@ -359,7 +359,7 @@ static void begin(struct daemon *d, const struct drainword_order *o, const char 
     policy_set_draining(d->policy, daemon_now(), true);
 }
 
-static void end(struct daemon *d, const char *by)
+static void end_drain(struct daemon *d, const char *by)
 {
     if (!d->orders->drain_until)
         return;
@@ -373,12 +373,12 @@ static void end(struct daemon *d, const char *by)
                   by ? "; ordered from " : "", by ? by : "");
 }
 
-static void obey(struct daemon *d, const struct drainword_order *o, const char *by)
+static void obey_drain_order(struct daemon *d, const struct drainword_order *o, const char *by)
 {
     if (o->what == DRAIN_BEGIN)
-        begin(d, o, by);
+        begin_drain(d, o, by);
     if (o->what == DRAIN_END)
-        end(d, by);
+        end_drain(d, by);
 }
 
 int policy_drain_asked(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
@@ -390,8 +390,8 @@ int policy_drain_asked(struct daemon *d, const struct vi_id *from, const uint8_t
         return VI_EPROTO;
     if ((o.what == DRAIN_BEGIN || o.what == DRAIN_END) && !caps_operate(net_caps_of(d, from)))
         return VI_EAUTH;
-    obey(d, &o, net_member_name(d, from));
-    (o.what == DRAIN_LEFT ? policy_drain_left : fill)(d, &w);
+    obey_drain_order(d, &o, net_member_name(d, from));
+    (o.what == DRAIN_LEFT ? policy_drain_left : describe_drain)(d, &w);
     return drainword_encode(&w, out, CALL_BODY_MAX);
 }
 
@@ -408,11 +408,12 @@ static void on_left(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct drainword left;
     struct asking *q = arg;
-    answer(q->call, q->host, &q->said, err || drainword_decode(&left, body, len) ? NULL : &left);
+    answer_with_drain(q->call, q->host, &q->said,
+                      err || drainword_decode(&left, body, len) ? NULL : &left);
     free(q);
 }
 
-static int ask(struct asking *q, const struct drainword_order *o, call_done *done)
+static int ask_drained_host(struct asking *q, const struct drainword_order *o, call_done *done)
 {
     uint8_t b[32];
     int n = encode_as(drainword_order, o, b, sizeof b);
@@ -426,11 +427,11 @@ static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
     if (!err)
         err = drainword_decode(&q->said, body, len);
     if (!err && (q->said.drained || q->left) &&
-        !ask(q, &(struct drainword_order){.what = DRAIN_LEFT}, on_left))
+        !ask_drained_host(q, &(struct drainword_order){.what = DRAIN_LEFT}, on_left))
         return;
 
     if (!err)
-        answer(q->call, q->host, &q->said, NULL);
+        answer_with_drain(q->call, q->host, &q->said, NULL);
     else if (err == VI_EAUTH)
         rpc_error(q->call, err,
                   "%s does not take this order from %s, which lacks the capability `operate`: "
@@ -453,7 +454,7 @@ static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id 
         q->id = *to;
         q->left = left;
         snprintf(q->host, sizeof q->host, "%s", net_member_name(d, to));
-        if (!ask(q, o, on_answered))
+        if (!ask_drained_host(q, o, on_answered))
             return;
     }
     free(q);
@@ -461,7 +462,8 @@ static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id 
               "too many questions to other hosts are under way; try again in a few seconds");
 }
 
-static void ordered(struct daemon *d, struct rpc_call *call, const struct drainword_order *o)
+static void carry_out_drain_order(struct daemon *d, struct rpc_call *call,
+                                  const struct drainword_order *o)
 {
     const char *host = rpc_text(call, "host");
     bool with_left = rpc_flag(call, "left");
@@ -477,10 +479,10 @@ static void ordered(struct daemon *d, struct rpc_call *call, const struct drainw
             return;
         }
     }
-    obey(d, o, NULL);
-    fill(d, &w);
+    obey_drain_order(d, o, NULL);
+    describe_drain(d, &w);
     policy_drain_left(d, &left);
-    answer(call, d->me.name, &w, w.drained || with_left ? &left : NULL);
+    answer_with_drain(call, d->me.name, &w, w.drained || with_left ? &left : NULL);
 }
 
 void policy_do_drain(struct daemon *d, struct rpc_call *call)
@@ -489,19 +491,19 @@ void policy_do_drain(struct daemon *d, struct rpc_call *call)
     struct drainword_order o = {.what = DRAIN_BEGIN};
     o.deadline_s = (uint32_t)rpc_number(call, "deadline_s");
     o.within = within;
-    ordered(d, call, &o);
+    carry_out_drain_order(d, call, &o);
 }
 
 void policy_do_drain_show(struct daemon *d, struct rpc_call *call)
 {
     struct drainword_order o = {.what = DRAIN_SHOW};
-    ordered(d, call, &o);
+    carry_out_drain_order(d, call, &o);
 }
 
 void policy_do_undrain(struct daemon *d, struct rpc_call *call)
 {
     struct drainword_order o = {.what = DRAIN_END};
-    ordered(d, call, &o);
+    carry_out_drain_order(d, call, &o);
 }
 
 struct operator_orders *policy_orders_new(void)

@@ -34,8 +34,8 @@ static void on_told(void *arg, int err, const uint8_t *body, size_t len)
 /* Migrates the guest against a rule, or to a host whose CPU is short: the destination must hear
  * first that an operator orders it, or it would refuse the guest. Answers the call, unless it
  * returns an error. */
-static int order(struct daemon *d, const struct policy_choosing *c, const struct vi_id *peer,
-                 bool ruled)
+static int announce_order_to_destination(struct daemon *d, const struct policy_choosing *c,
+                                         const struct vi_id *peer, bool ruled)
 {
     struct ordering *o = malloc(sizeof *o);
     int err;
@@ -49,7 +49,8 @@ static int order(struct daemon *d, const struct policy_choosing *c, const struct
     return err;
 }
 
-static void begin(struct daemon *d, const struct policy_choosing *c, const struct vi_id *peer)
+static void begin_migration(struct daemon *d, const struct policy_choosing *c,
+                            const struct vi_id *peer)
 {
     const struct vi_id *guest = &c->guest;
     struct rpc_call *call = c->call;
@@ -63,7 +64,7 @@ static void begin(struct daemon *d, const struct policy_choosing *c, const struc
                   g->name, net_member_name(d, peer), rule);
         return;
     }
-    err = c->force ? order(d, c, peer, ruled)
+    err = c->force ? announce_order_to_destination(d, c, peer, ruled)
                    : handover_start(d, guest, peer, "ordered by an operator", &c->wish, call, why,
                                     sizeof why);
     if (err)
@@ -130,7 +131,7 @@ static void on_hosts(struct places_hosts *v)
     err = policy_operator_choice_of(v->d->policy, &c->guest, is_movable_now(v->d, c), peers, n,
                                     &peer, why, sizeof why);
     if (!err)
-        begin(v->d, c, &peer);
+        begin_migration(v->d, c, &peer);
     else if (err == VI_ENOTFOUND && daemon_now() >= c->until) /* the next evaluation finds it */
         rpc_error(c->call, VI_EAGAIN, "%s has only just started: try again in a moment",
                   host_guest(v->d, &c->guest)->name);
@@ -138,7 +139,7 @@ static void on_hosts(struct places_hosts *v)
         rpc_error(c->call, err, "%s", why);
 }
 
-static void ask(struct daemon *d, const struct policy_choosing *c)
+static void ask_hosts_for_room(struct daemon *d, const struct policy_choosing *c)
 {
     int err = places_hosts_ask(d, NULL, on_hosts, c, sizeof *c);
     if (err == VI_EFULL)
@@ -153,11 +154,11 @@ static void choose(struct daemon *d, const struct policy_choosing *c)
     struct vi_id peer;
     int err = policy_operator_choice(d->policy, daemon_now(), &c->guest, &peer, why, sizeof why);
     if (may_pass(err) || (err == VI_EUNSUPPORTED && is_movable_now(d, c)))
-        ask(d, c);
+        ask_hosts_for_room(d, c);
     else if (err)
         rpc_error(c->call, err, "%s", why);
     else
-        begin(d, c, &peer);
+        begin_migration(d, c, &peer);
 }
 
 void policy_migrate_turn(struct daemon *d, vi_time now)
@@ -166,7 +167,7 @@ void policy_migrate_turn(struct daemon *d, vi_time now)
         struct policy_choosing c = d->orders->choosing[i];
         d->orders->choosing[i].call = NULL;
         if (c.call)
-            ask(d, &c);
+            ask_hosts_for_room(d, &c);
     }
 }
 
@@ -291,7 +292,7 @@ void policy_do_migrate(struct daemon *d, struct rpc_call *call)
     if (off)
         policy_off_migrate(d, &c, host[0] ? &peer : NULL);
     else if (host[0])
-        begin(d, &c, &peer);
+        begin_migration(d, &c, &peer);
     else
         choose(d, &c);
 }

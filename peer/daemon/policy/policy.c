@@ -436,7 +436,7 @@ static void on_done(void *arg, int err, const char *detail)
         vi_log(VI_LOG_WARN, "policy", "%s", detail);
 }
 
-static void say(struct daemon *d, const struct policy_decision *dec)
+static void record_decision(struct daemon *d, const struct policy_decision *dec)
 {
     static const enum event_kind kinds[] = {
         [POLICY_GROW] = EVENT_OF_BALLOON,  [POLICY_SHRINK] = EVENT_OF_BALLOON,
@@ -519,7 +519,7 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
             net_gossip_summary(d, fx->data, fx->len);
         break;
     case POLICY_FX_REFRESH: net_gossip_refresh(d, &fx->peer); break;
-    case POLICY_FX_DECISION: say(d, &fx->decision); break;
+    case POLICY_FX_DECISION: record_decision(d, &fx->decision); break;
     }
 }
 

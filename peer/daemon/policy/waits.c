@@ -7,7 +7,7 @@
 #include "peer/base/assert.h"
 #include "peer/daemon/ethernet/ethernet.h"
 
-static struct waiting_guest *find(struct daemon *d, const struct vi_id *uuid)
+static struct waiting_guest *find_waiting_guest(struct daemon *d, const struct vi_id *uuid)
 {
     struct operator_orders *o = d->orders;
 
@@ -51,7 +51,7 @@ void policy_measure_waits(struct daemon *d, vi_time now)
         if (!g->report.pressure.known)
             continue;
 
-        struct waiting_guest *x = find(d, &g->uuid);
+        struct waiting_guest *x = find_waiting_guest(d, &g->uuid);
         struct guest_holds holds;
         if (!x) {
             VI_ASSERT(o->n_waiting < HV_GUESTS_MAX);
@@ -69,7 +69,7 @@ void policy_measure_waits(struct daemon *d, vi_time now)
 void policy_write_waits(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
 {
     const struct pressure *is = &g->report.pressure;
-    const struct waiting_guest *x = find(d, &g->uuid);
+    const struct waiting_guest *x = find_waiting_guest(d, &g->uuid);
     if (!is->known)
         return;
 

@@ -13,19 +13,13 @@
 #define LOOK_EVERY    (3 * VI_SEC)
 #define DOUBT         200
 
-static bool is_there(const struct daemon *d, const struct vi_id *host)
-{
-    struct gossip_member m;
-    return gossip_member_find(d->gossip, host, &m) && m.state == GOSSIP_ALIVE;
-}
-
 bool protect_owner_is_absent(void *arg, const struct survive_entry *e)
 {
     struct daemon *d = arg;
     if (daemon_now() - d->protect->opened < MEMBERS_KNOWN)
         return true;
 
-    return !provision_env_gone(d, &e->env) && !is_there(d, &e->owner.host);
+    return !provision_env_gone(d, &e->env) && !net_is_alive(d, &e->owner.host);
 }
 
 /* ---- in words ---- */
@@ -80,7 +74,7 @@ static bool warn_as_witness(struct daemon *d)
     for (unsigned pos = 0; (e = survive_witnessed(d->survive, &pos, &lease_until));) {
         const struct env *env = envs_by_id(d, &e->env);
         if (daemon_now() - lease_until < TAKEN_WITHIN || !env || !env->protection.on ||
-            is_there(d, &e->owner.host) || keyring_revoked(d->keyring, &e->owner.host) ||
+            net_is_alive(d, &e->owner.host) || keyring_revoked(d->keyring, &e->owner.host) ||
             survive_find(d->survive, &e->guest, &v))
             continue;
 
@@ -116,14 +110,14 @@ void protect_warn_of_absent(struct daemon *d, vi_time now)
 
 /* ---- orders ---- */
 
-static int order(struct daemon *d, const struct survive_view *v, bool force)
+static int order_failover(struct daemon *d, const struct survive_view *v, bool force)
 {
     struct survive_event ev = {.kind = SURVIVE_EV_TAKE, .id = v->entry->guest, .force = force};
     const char *name = protected_name(d, &ev.id);
     char doubt[DOUBT];
 
     /* An owner that has dropped this copy falls silent, too, and still starts the guest itself. */
-    if (!v->ordered && !v->waits && is_there(d, &v->entry->owner.host))
+    if (!v->ordered && !v->waits && net_is_alive(d, &v->entry->owner.host))
         return VI_ESTATE;
 
     int err = v->ordered ? 0 : protect_step(d, &ev);
@@ -148,7 +142,7 @@ void protect_start_waiting(struct daemon *d, const struct vi_id *env)
 
     for (unsigned pos = 0; survive_next(d->survive, &pos, &v);)
         if (is_node_of(d, &v, env))
-            (void)order(d, &v, false);
+            (void)order_failover(d, &v, false);
 }
 
 bool protect_say_orphaned_node(struct daemon *d, const struct vi_id *env, char *why, size_t cap)
@@ -262,7 +256,7 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
     char owner[CERT_NAME_MAX + 1];
 
     envs_absent_name(d, &v.entry->owner.host, owner);
-    err = is_starting(d, &v) ? 0 : order(d, &v, yes);
+    err = is_starting(d, &v) ? 0 : order_failover(d, &v, yes);
     if (pg && !err)
         pg->ordered_at = daemon_now();
     if (!err)
@@ -284,7 +278,8 @@ void protect_do_guest_stop(struct daemon *d, struct rpc_call *call)
     const char *name = rpc_text(call, "guest");
     struct survive_view v;
 
-    bool is_ordered = find_named(d, name, &v) && v.ordered && !is_there(d, &v.entry->owner.host);
+    bool is_ordered =
+        find_named(d, name, &v) && v.ordered && !net_is_alive(d, &v.entry->owner.host);
     if (is_ordered && !host_guest(d, &v.entry->guest))
         rpc_error(call, VI_EAGAIN, "%s is just being started on %s: stop it when it runs",
                   protected_name(d, &v.entry->guest), d->me.name);

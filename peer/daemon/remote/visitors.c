@@ -179,7 +179,7 @@ int remote_narrow(struct daemon *d, const struct vi_id *from, const struct rpc_e
     if (rule->access && (err = remote_judge_withheld(d, from, q, why, cap)))
         return err;
 
-    if (!strcmp(q->method, "guest.remove"))
+    if (rule->also == VISIT_NOTES_DISKS)
         note_disks(d, from, &subject);
-    return strcmp(q->method, "guest.start") ? 0 : quotas_may_start(d, &subject, why, cap);
+    return rule->also == VISIT_NEEDS_QUOTA ? quotas_may_start(d, &subject, why, cap) : 0;
 }

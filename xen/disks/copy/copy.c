@@ -515,7 +515,7 @@ int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
         return sender_error(c->sender, why, cap);
     c->known = sender_known(c->sender);
     stop_sending(c);
-    written_count(c->routes.name, c->routes.sectors);
+    written_start_counting(c->routes.name, c->routes.sectors);
     err = hold_begin(&c->hold, &c->routes, c->from.file, c->from.fd, c->known, why, cap);
     if (err)
         return err;

@@ -59,7 +59,7 @@ static uint64_t area_sectors(uint64_t sectors)
 
 /* ---- a hold */
 
-void written_count(const char *device, uint64_t sectors)
+void written_start_counting(const char *device, uint64_t sectors)
 {
     struct disk_counts c;
 

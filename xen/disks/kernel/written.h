@@ -18,7 +18,7 @@ typedef void written_area(void *arg, uint64_t at, size_t len);
 /* ---- written.c: the kernel counts a device's writes, also while no agent runs */
 
 /* Call it while the device is suspended: the kernel waits for all of its requests otherwise. */
-void written_count(const char *device, uint64_t sectors);
+void written_start_counting(const char *device, uint64_t sectors);
 /* The device has begun to hold. */
 void written_name_hold(const char *device, uint64_t token);
 /* A successor is about to hold instead. False: it must not, since the former token still counts. */
