@@ -22,6 +22,8 @@ const char *vi_strerror(int err)
     case VI_ESTATE: return "not possible in the present state";
     case VI_EUNSUPPORTED: return "not supported here";
     case VI_EAGAIN: return "not possible now; try again";
+    case VI_EQUOTA: return "a quota is used up";
+    case VI_ECONSENT: return "it needs a yes";
     default: return "unknown error";
     }
 }

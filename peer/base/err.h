@@ -23,7 +23,10 @@ enum vi_err {
     VI_ECANCELED = -14,    /* canceled on purpose */
     VI_ESTATE = -15,       /* not possible in the present state */
     VI_EUNSUPPORTED = -16, /* impossible on this host or with this guest */
-    VI_EAGAIN = -17        /* not now; the caller may try again */
+    VI_EAGAIN = -17,       /* not now; the caller may try again */
+    /* Only from the agent to the daemon. */
+    VI_EQUOTA = -18,  /* an operator's quota is used up */
+    VI_ECONSENT = -19 /* possible only if an operator says yes to a loss */
 };
 
 /* A short English phrase for a code, never NULL. Static storage. */

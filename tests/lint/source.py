@@ -28,6 +28,8 @@ STEP = re.compile(r"\b(" + "|".join(STEPS) + r")\s*\(")
 
 # A search that isn't bound to the beginning of a line also finds its words inside a value.
 SEARCHES_OPTIONS = re.compile(r"\bstrstr\([\w.>-]*options,")
+# A sentence is for people, and may be reworded. Only those of other programs, and those of peer/base/phrases.h, have no code beside them.
+SEARCHES_SENTENCE = re.compile(r'\bstrstr\([\w.>-]*\b(why|detail|error|refusal|sentence), (""|(?!PHRASE_)[A-Z])')
 
 MAX_FILE, MAX_FUNCTION, MAX_LINE = 800, 70, 100
 LIVE_ON_MOST = 285  # variables that keep their value between calls: they hide state, and the number may only fall
@@ -66,6 +68,8 @@ def check(path, text, say):
             say(n, f"{m.group(1)}() is called by {' and '.join(STEPS[m.group(1)])} only")
         if SEARCHES_OPTIONS.search(line) and not path.startswith("tests/"):
             say(n, "use hv_option() or guest_has_fact() to search a guest's options")
+        if SEARCHES_SENTENCE.search(line) and not path.startswith("tests/"):
+            say(n, "decide by an error's code, not by its words")
         if line == "{":
             begins, inside = n, True
         elif line == "}" and inside:

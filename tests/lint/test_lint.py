@@ -27,6 +27,7 @@ BROKEN = [
     ("another process's header", "peer/daemon/host/disks.c", '#include "peer/root/agent/agent.h"\n', "belongs to another process"),
     ("a folder of no process", "peer/extra/x.c", "\n", "has no place in"),
     ("a part of the disks that points upward", "xen/disks/kernel/dm.c", '#include "xen/disks/store/home.h"\n', "stands above"),
+    ("a decision by an error's words", "peer/daemon/host/mode.c", 'static int f(char *why)\n{\n    return !strstr(why, "full");\n}\n', "by an error's code"),
     ("a core stepped by a stranger", "peer/daemon/host/mode.c", "static void f(void)\n{\n    gossip_step(0);\n}\n", "gossip_step() is called by"),
     ("a function over 70 lines", "peer/daemon/host/owners.c", LONG, "a function of 72 lines; 70 at most"),
     ("a long line", "peer/daemon/host/long.c", "/* " + "x" * 100 + " */\n", "characters; 100 at most"),

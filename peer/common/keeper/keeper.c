@@ -36,6 +36,7 @@ void keeper_fault(const struct keeper *k, const char *name)
 void keeper_say(struct kept_guest *g, enum guest_reason reason, const char *why)
 {
     g->reason = reason;
+    g->lacks_vlans = false;
     snprintf(g->why, sizeof g->why, "%s", why);
 }
 

@@ -102,6 +102,7 @@ struct kept_guest {
     enum keeper_failover failover;
     enum guest_reason reason;
     char why[GUEST_WHY]; /* it isn't as it should be; "": nothing is wrong */
+    bool lacks_vlans;    /* that is why its last start was refused */
 
     unsigned revision;              /* grows with each change of its description */
     bool asks_domain;               /* this process awaits the outcome of is.intent */

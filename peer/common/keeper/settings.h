@@ -64,7 +64,6 @@ void guest_note_vlans(char options[HV_OPTIONS_MAX], const char *vlans);
 const char *guest_vlans(const char *options, char out[HV_VLANS]);
 /* Gives an edited guest those of `was`, unless it has other networks. */
 void guest_vlans_copy(struct hv_description *edited, const struct hv_description *was);
-#define GUEST_LACKS_VLANS "its port lacks its VLANs"
 
 /* Makes it the description that the guest starts from, by its own line. */
 void guest_settings_apply(struct hv_description *d);

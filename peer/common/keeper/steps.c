@@ -104,7 +104,7 @@ static void build(const struct step *s)
 static bool falls_back(struct kept_guest *g, int err, const char *why)
 {
     struct hv_description edited, fallback;
-    bool is_refusal = err == VI_EREFUSED || err == VI_EUNSUPPORTED;
+    bool is_refusal = err == VI_EREFUSED || err == VI_EUNSUPPORTED || err == VI_ECONSENT;
 
     if (!is_refusal || g->attended || g->edit_refusal[0] || !guest_described(&g->is, &edited) ||
         !guest_fallback(&edited, &fallback))
@@ -600,8 +600,10 @@ void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum 
 
     if (keeper_fails_over(g)) {
         failover_step_done(g, now, op, err, why);
+        g->lacks_vlans = err == VI_ECONSENT;
     } else if (err) {
         keeper_say(g, REASON_FAILED, why);
+        g->lacks_vlans = err == VI_ECONSENT;
         g->again = now + (op == KEEPER_OP_WIPE || err == VI_EAGAIN ? AGAIN : AGAIN_LATE);
         if (op == KEEPER_OP_CREATE)
             not_created(k, now, g, err);

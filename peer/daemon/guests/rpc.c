@@ -459,7 +459,7 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
 static void give_up_vlans(struct daemon *d, struct kept_guest *g)
 {
     struct hv_description desc;
-    if (!strstr(g->why, GUEST_LACKS_VLANS) || !guest_described(&g->is, &desc))
+    if (!g->lacks_vlans || !guest_described(&g->is, &desc))
         return;
 
     guest_note_vlans(desc.options, "");

@@ -9,8 +9,9 @@
 
 /* ---- rules.c: where guests may be ---- */
 /* Does a rule forbid the guest to be on that host? If so, `text` gets the rule in words. */
-bool places_rules_against(struct daemon *d, const struct env *e, const struct vi_id *guest,
-                          const struct vi_id *host, char text[POLICY_RULE_TEXT]);
+const struct policy_rule *places_rules_against(struct daemon *d, const struct env *e,
+                                               const struct vi_id *guest, const struct vi_id *host,
+                                               char text[POLICY_RULE_TEXT]);
 /* Must this host refuse a guest that `from` wants to migrate here? It must if a rule forbids it,
  * but not if an operator has ordered that migration. why gets the rule in words. */
 bool places_rules_refuse(struct daemon *d, const struct env *e, const struct vi_id *guest,

@@ -160,20 +160,21 @@ static void places_of(struct daemon *d, const struct env *e, struct policy_rules
     v->n_places += here(d, e, places + v->n_places, POLICY_PLACES - v->n_places);
 }
 
-bool places_rules_against(struct daemon *d, const struct env *e, const struct vi_id *guest,
-                          const struct vi_id *host, char text[POLICY_RULE_TEXT])
+const struct policy_rule *places_rules_against(struct daemon *d, const struct env *e,
+                                               const struct vi_id *guest, const struct vi_id *host,
+                                               char text[POLICY_RULE_TEXT])
 {
     struct policy_rules v = {.rule = e->rule, .n = e->n_rules};
     const struct policy_rule *rule;
     uint8_t tag[POLICY_RULE_TAG];
     if (e->n_rules == 0)
-        return false;
+        return NULL;
     policy_rule_tag(guest, tag);
     places_of(d, e, &v);
     rule = policy_rule_against(&v, &e->def.id, tag, host);
     if (rule)
         policy_rule_text(rule, text);
-    return rule != NULL;
+    return rule;
 }
 
 const struct policy_rules *places_rules_all(void *arg)

@@ -73,8 +73,8 @@ static bool is_ruled_out(struct daemon *d, const struct hv_guest *g, char rule[P
         if (m.self || keyring_revoked(d->keyring, &m.id) || is_witness(d, &m.id))
             continue;
 
-        barred = places_rules_against(d, e, &g->uuid, &m.id, rule) &&
-                 !strstr(rule, policy_rule_kind_text(POLICY_RULE_TOGETHER));
+        const struct policy_rule *against = places_rules_against(d, e, &g->uuid, &m.id, rule);
+        barred = against && against->kind != POLICY_RULE_TOGETHER;
         if (!barred)
             break;
     }

@@ -490,7 +490,7 @@ void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
     bool is_new = rpc_flag(call, "new");
 
     const struct kept_guest *g = rpc_flag(call, "anywhere") ? guests_unlisted_named(d, name) : NULL;
-    bool lacks_vlans = g && strstr(g->why, GUEST_LACKS_VLANS); /* only a start here reads a yes */
+    bool lacks_vlans = g && g->lacks_vlans; /* only a start here reads a yes */
     if (!g || lacks_vlans || guest_status(d->keeper, &g->is.uuid).state != STATUS_OFF ||
         guest_may_be_recovered(g, daemon_now()) || host_pinned(d, &g->is.uuid, g->is.name) ||
         handover_off_obstacle(d, &g->is) ||

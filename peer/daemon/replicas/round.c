@@ -246,14 +246,14 @@ static void on_received(void *round, int err, const char *detail)
     daemon_fault(r->d, "replica.received");
     r->agent_works = false;
     if (err && (err != VI_ECANCELED || !r->reason_is_final)) {
-        r->outcome = err == VI_EAGAIN  ? ROUND_WAS_PUT_OFF
-                     : err == VI_EFULL ? ROUND_WAS_REFUSED
-                                       : ROUND_HAS_FAILED;
+        r->outcome = err == VI_EAGAIN                      ? ROUND_WAS_PUT_OFF
+                     : err == VI_EFULL || err == VI_EQUOTA ? ROUND_WAS_REFUSED
+                                                           : ROUND_HAS_FAILED;
         snprintf(r->why, sizeof r->why, "%s", detail[0] ? detail : vi_strerror(err));
         r->reason_is_final = err != VI_ECANCELED;
     }
     /* The agent names only its own part of the quota. */
-    if (err == VI_EFULL && strstr(detail, "`--quota`"))
+    if (err == VI_EQUOTA)
         say_over_quota(r, r->why);
     if (r->phase == RECEIVES)
         enter(r, r->reason_is_final ? ENDS : CONFIRMS);

@@ -226,10 +226,10 @@ static void on_destroyed(void *job, int err, const char *detail)
     char why[AGENT_WHY], wanted[HV_VLANS];
 
     snprintf(why, sizeof why,
-             GUEST_LACKS_VLANS
-             " (%s) here: set them in its vif script, or start it without them by `--yes`",
+             "its port lacks its VLANs (%s) here: set them in its vif script, or start it without "
+             "them by `--yes`",
              guest_vlans(j->q.description.options, wanted));
-    agent_answer(j, VI_EUNSUPPORTED, err ? detail : why);
+    agent_answer(j, err ? VI_EUNSUPPORTED : VI_ECONSENT, err ? detail : why);
 }
 
 static void on_ports_read(void *job)

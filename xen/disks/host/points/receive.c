@@ -242,7 +242,7 @@ static void conclude(struct disk_job *j, bool is_whole)
     else if (t->result.figures.repaired)
         remember_repairs(t, s);
     t->point->pins--;
-    if (j->err == VI_EFULL)
+    if (j->err == VI_EFULL || j->err == VI_EQUOTA)
         (void)disk_point_remove(s, t->point, why, sizeof why);
     disk_turn_end(j->host);
 }

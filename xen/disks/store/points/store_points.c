@@ -267,7 +267,7 @@ int disk_point_charge(struct disk_store *s, struct point_volume v, uint64_t quot
 
     VI_ASSERT(!v.point->is.is_whole);
     if (allowed < *sectors)
-        return vi_fail(VI_EFULL, why, cap,
+        return vi_fail(VI_EQUOTA, why, cap,
                        "the points would exceed their quota of %llu MiB: raise `--quota`, or keep "
                        "fewer points",
                        (unsigned long long)(quota / SECTORS_MIB));
