@@ -13,14 +13,9 @@
 
 /* ---- tokens ---- */
 
-static bool begins_with(const char *s, const char *word)
-{
-    return !strncmp(s, word, strlen(word));
-}
-
 static const char *skip_blanks_and_comment(const char *s)
 {
-    if (begins_with(s, BYTE_ORDER_MARK))
+    if (vi_text_begins(s, BYTE_ORDER_MARK))
         s += strlen(BYTE_ORDER_MARK);
     s += strspn(s, " \t");
     return *s == '#' ? s + strcspn(s, LINE_ENDS) : s;
@@ -45,12 +40,12 @@ static struct xl_token token_at(const char *s)
     if (!*s)
         return (struct xl_token){XL_END, {s, 0}};
     if (strchr(LINE_ENDS, *s))
-        return (struct xl_token){XL_LINE_END, {s, begins_with(s, "\r\n") ? 2 : 1}};
+        return (struct xl_token){XL_LINE_END, {s, vi_text_begins(s, "\r\n") ? 2 : 1}};
     if (*s == '"' || *s == '\'')
         return string_at(s);
     if (word_len)
         return (struct xl_token){XL_WORD, {s, word_len}};
-    return (struct xl_token){XL_SIGN, {s, begins_with(s, "+=") ? 2 : 1}};
+    return (struct xl_token){XL_SIGN, {s, vi_text_begins(s, "+=") ? 2 : 1}};
 }
 
 struct xl_token xl_file_token(const char **text)

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "overlay/bulk/internal.h"
+#include "overlay/session/netaddr.h"
 #include "peer/base/err.h"
 
 int bulk_pair(int fd[2])
@@ -334,23 +335,6 @@ static void on_connect(uv_connect_t *req, int status)
         bulk_connected(b);
 }
 
-static socklen_t sockaddr_of(const struct mesh_addr *a, struct sockaddr_storage *ss)
-{
-    memset(ss, 0, sizeof *ss);
-    if (a->family == 6) {
-        struct sockaddr_in6 *s = (struct sockaddr_in6 *)ss;
-        s->sin6_family = AF_INET6;
-        s->sin6_port = htons(a->port);
-        memcpy(&s->sin6_addr, a->ip, 16);
-        return sizeof *s;
-    }
-    struct sockaddr_in *s = (struct sockaddr_in *)ss;
-    s->sin_family = AF_INET;
-    s->sin_port = htons(a->port);
-    memcpy(&s->sin_addr, a->ip, 4);
-    return sizeof *s;
-}
-
 /* Opens the socket before it is connected, so that both ends keep to this size. */
 static void set_segment(struct bulk *b, const struct mesh_addr *to, unsigned segment)
 {
@@ -365,7 +349,7 @@ void bulk_connect(struct bulk *b, const struct mesh_addr *to, unsigned segment)
 {
     struct sockaddr_storage ss;
     int err;
-    sockaddr_of(to, &ss);
+    netaddr_to_sockaddr(to, &ss);
     b->connect.data = b;
     if (segment)
         set_segment(b, to, segment);

@@ -146,3 +146,8 @@ bool vi_text_has_word(const char *list, const char *word, char separator)
             return true;
     return false;
 }
+
+bool vi_text_begins(const char *text, const char *beginning)
+{
+    return !strncmp(text, beginning, strlen(beginning));
+}

@@ -13,6 +13,7 @@ void vi_text_make_utf8(char *s);                                       /* other 
 bool vi_text_is_printable(const char *s); /* ASCII without control characters */
 void vi_text_make_printable(char *s);     /* other bytes become `?` */
 
+bool vi_text_begins(const char *text, const char *beginning);
 /* Where `ending` begins, if the text ends with it and has more; otherwise NULL. As with strchr(),
  * the caller may write there if the text is its own. */
 char *vi_text_ending(const char *text, const char *ending);

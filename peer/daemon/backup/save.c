@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/host/quiesce.h"
@@ -41,11 +42,7 @@ static bool may_go_on(struct backup_job *j)
 
 static bool is_left_out(const struct backup_job *j, const struct hv_disk *k)
 {
-    char list[sizeof j->without + 2], word[sizeof k->vdev + 2];
-
-    snprintf(list, sizeof list, ",%s,", j->without);
-    snprintf(word, sizeof word, ",%s,", k->vdev);
-    return strstr(list, word);
+    return vi_text_has_word(j->without, k->vdev, ',');
 }
 
 static bool can_have_snapshot(struct backup_job *j, const struct hv_disk *k)

@@ -29,11 +29,6 @@ struct mesh_io {
     uint8_t buf[MESSAGES][MESSAGE]; /* few datagrams are joined, so most of it takes up no memory */
 };
 
-static vi_time now_of(void)
-{
-    return vi_clock_boottime();
-}
-
 void mesh_io_datagram(struct mesh_io *m, const struct mesh_addr *from, const void *data, size_t len)
 {
     struct mesh_event ev = {.kind = MESH_EV_DATAGRAM};
@@ -51,7 +46,7 @@ void mesh_io_datagram(struct mesh_io *m, const struct mesh_addr *from, const voi
     ev.datagram.from = *from;
     ev.datagram.data = data;
     ev.datagram.len = len;
-    mesh_step(m->core, now_of(), &ev);
+    mesh_step(m->core, vi_clock_boottime(), &ev);
 }
 
 void mesh_io_joined(struct mesh_io *m)
@@ -141,7 +136,7 @@ struct mesh_io *mesh_io_open(uv_loop_t *loop, int fd, int first, const struct me
     m->fd = fd;
     m->first = first;
     m->hooks = *hooks;
-    m->core = mesh_new(cfg, rng, now_of());
+    m->core = mesh_new(cfg, rng, vi_clock_boottime());
     if (!m->core || uv_poll_init(loop, &m->poll, fd) < 0) {
         mesh_free(m->core);
         free(m);
@@ -255,7 +250,7 @@ int mesh_io_send(struct mesh_io *m, const struct vi_id *to, unsigned channel, co
     ev.send.channel = (uint8_t)channel;
     ev.send.data = data;
     ev.send.len = len;
-    return mesh_step(m->core, now_of(), &ev);
+    return mesh_step(m->core, vi_clock_boottime(), &ev);
 }
 
 int mesh_io_connect(struct mesh_io *m, const struct vi_id *peer, const uint8_t *x,
@@ -266,19 +261,19 @@ int mesh_io_connect(struct mesh_io *m, const struct vi_id *peer, const uint8_t *
     ev.connect.x = x;
     if (addr)
         ev.connect.addr = *addr;
-    return mesh_step(m->core, now_of(), &ev);
+    return mesh_step(m->core, vi_clock_boottime(), &ev);
 }
 
 void mesh_io_release(struct mesh_io *m, const struct vi_id *peer)
 {
     struct mesh_event ev = {.kind = MESH_EV_CLOSE, .close = {*peer, .is_welcome = true}};
 
-    mesh_step(m->core, now_of(), &ev);
+    mesh_step(m->core, vi_clock_boottime(), &ev);
 }
 
 void mesh_io_forget(struct mesh_io *m, const struct vi_id *peer)
 {
     struct mesh_event ev = {.kind = MESH_EV_CLOSE};
     ev.close.peer = *peer;
-    mesh_step(m->core, now_of(), &ev);
+    mesh_step(m->core, vi_clock_boottime(), &ev);
 }

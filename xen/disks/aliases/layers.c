@@ -8,19 +8,15 @@
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "xen/disks/internal.h"
-
-static bool begins_with(const char *text, const char *start)
-{
-    return !strncmp(text, start, strlen(start));
-}
 
 /* 0: it is no device. Other paths than those in /dev might wait for a file server. */
 static dev_t number_of(const char *path)
 {
     dev_t number;
 
-    return begins_with(path, "/dev/") && !dm_number(path, &number, NULL, 0) ? number : 0;
+    return vi_text_begins(path, "/dev/") && !dm_number(path, &number, NULL, 0) ? number : 0;
 }
 
 /* The kernel gives the path without symbolic links, and follows a renaming. */
@@ -51,11 +47,11 @@ static bool find_guests_device(const char *name, dev_t *number)
     char uuid[DM_TEXT];
     struct dm_info info;
 
-    if (!begins_with(name, "violin-") || strchr(name, '+') || dm_info(name, &info, NULL, 0))
+    if (!vi_text_begins(name, "violin-") || strchr(name, '+') || dm_info(name, &info, NULL, 0))
         return false;
     *number = info.number;
     return !disk_attribute(info.number, "dm/uuid", uuid, sizeof uuid) || !uuid[0] ||
-           begins_with(uuid, "failed-violin-");
+           vi_text_begins(uuid, "failed-violin-");
 }
 
 static bool read_disk(const char *name, struct disk_layers *d)
@@ -68,7 +64,7 @@ static bool read_disk(const char *name, struct disk_layers *d)
     d->device[LAYER_BELOW] = number_of(below);
     if (read_loop(d->device[LAYER_BELOW], file, &d->file))
         d->device[LAYER_VOLUME] = number_of(file);
-    else if (begins_with(below, "/dev/nbd"))
+    else if (vi_text_begins(below, "/dev/nbd"))
         d->device[LAYER_VOLUME] = served_volume(below);
     return true;
 }

@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "peer/base/amount.h"
 #include "peer/base/log.h"
 #include "peer/base/file.h"
 #include "xen/disks/host/devices.h"
@@ -36,19 +37,14 @@ static bool fail_disk(struct disk_set_work *w, unsigned i, int err, const char *
 
 /* ---- preparing, in the store's thread */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t room_for(const struct disk_set_work *w, unsigned i, uint64_t available)
 {
     uint64_t sectors = w->set.disk[i].sectors, room = w->set.room;
     if (!room) {
         room = sectors / ROOM_PART > ROOM_LEAST ? sectors / ROOM_PART : ROOM_LEAST;
-        room = least(room, available / w->set.n);
+        room = vi_lesser(room, available / w->set.n);
     }
-    return (least(room, sectors - 1) / SNAPSHOT_CHUNK + 1) * SNAPSHOT_CHUNK;
+    return (vi_lesser(room, sectors - 1) / SNAPSHOT_CHUNK + 1) * SNAPSHOT_CHUNK;
 }
 
 /* A host whose storage is full needs its backups most. Pages are taken only as the guest writes. */
@@ -321,13 +317,13 @@ static bool has_data(const struct map *m, uint64_t at)
 
 static uint64_t step_of(const struct map *m)
 {
-    return least(m->grain, BACKUP_DATA_MAX);
+    return vi_lesser(m->grain, BACKUP_DATA_MAX);
 }
 
 static void note_mapped(void *map, struct disk_range r)
 {
     const struct map *m = map;
-    uint64_t end = least((r.first + r.sectors) * DISK_SECTOR, m->size);
+    uint64_t end = vi_lesser((r.first + r.sectors) * DISK_SECTOR, m->size);
 
     for (uint64_t grain = r.first * DISK_SECTOR / m->grain; grain * m->grain < end; grain++)
         m->mapped[grain / 8] |= (uint8_t)(1U << grain % 8);
@@ -366,13 +362,13 @@ static uint64_t skip_hole(int file, const struct map *m, uint64_t at)
 static bool search(struct disk_set_work *w, struct map *m)
 {
     for (uint64_t at = 0; (at = skip_hole(w->saving[m->disk].file, m, at)) < m->size;) {
-        size_t len = least(m->size - at, BACKUP_DATA_MAX);
+        size_t len = vi_lesser(m->size - at, BACKUP_DATA_MAX);
         if (!backup_read(w, m->disk, len, at))
             return false;
 
         for (size_t in = 0; in < len; in += m->grain) {
             uint64_t grain = (at + in) / m->grain;
-            if (!vi_all_zeros(w->data + in, least(len - in, m->grain)))
+            if (!vi_all_zeros(w->data + in, vi_lesser(len - in, m->grain)))
                 m->bits[grain / 8] |= (uint8_t)(1U << grain % 8);
         }
         at += len;
@@ -395,7 +391,7 @@ static bool send_runs(struct disk_set_work *w, const struct map *m, enum backup_
         while (end < m->size && end - at < BACKUP_DATA_MAX && has_data(m, end))
             end += m->grain;
 
-        struct backup_record r = {kind, m->disk, (uint32_t)(least(end, m->size) - at), at};
+        struct backup_record r = {kind, m->disk, (uint32_t)(vi_lesser(end, m->size) - at), at};
         if ((kind == BACKUP_DATA && !backup_read(w, m->disk, r.length, at)) ||
             !send_record(w, r, w->data))
             return false;

@@ -26,11 +26,6 @@ const char *home_kind_name(enum home_kind kind)
     return kinds[kind];
 }
 
-static bool begins(const char *text, const char *with)
-{
-    return strncmp(text, with, strlen(with)) == 0;
-}
-
 const char *home_leaf(const char *path)
 {
     const char *slash = strrchr(path, '/');
@@ -70,12 +65,13 @@ bool home_ok(const struct disk_home *h)
         return false;
     switch (h->kind) {
     case HOME_FILE:
-    case HOME_QCOW2: return !begins(h->path, DEV);
+    case HOME_QCOW2: return !vi_text_begins(h->path, DEV);
     case HOME_LVM:
     case HOME_THIN:
-        return begins(h->path, DEV) && !begins(h->path, MAPPER) && depth == LVM_DEPTH &&
-               is_volume_name(h->path);
-    case HOME_ZVOL: return begins(h->path, ZVOL) && depth > LVM_DEPTH && is_volume_name(h->path);
+        return vi_text_begins(h->path, DEV) && !vi_text_begins(h->path, MAPPER) &&
+               depth == LVM_DEPTH && is_volume_name(h->path);
+    case HOME_ZVOL:
+        return vi_text_begins(h->path, ZVOL) && depth > LVM_DEPTH && is_volume_name(h->path);
     case HOME_DEVICE: return true;
     default: return false;
     }
@@ -85,7 +81,7 @@ bool home_ok(const struct disk_home *h)
 static const char *read_kind(const char *text, enum home_kind *kind)
 {
     for (size_t i = HOME_FILE; i < ARRAY_SIZE(kinds); i++)
-        if (begins(text, kinds[i]) && text[strlen(kinds[i])] == ' ') {
+        if (vi_text_begins(text, kinds[i]) && text[strlen(kinds[i])] == ' ') {
             *kind = (enum home_kind)i;
             return text + strlen(kinds[i]) + 1;
         }
@@ -182,18 +178,19 @@ static bool unmangle(const char *name, char out[DISK_PATH])
 bool home_of_spelling(struct disk_home *h, const char *path, bool qcow2)
 {
     h->kind = HOME_LVM;
-    if (!qcow2 && begins(path, MAPPER) && unmangle(path + strlen(MAPPER), h->path) && home_ok(h))
+    if (!qcow2 && vi_text_begins(path, MAPPER) && unmangle(path + strlen(MAPPER), h->path) &&
+        home_ok(h))
         return true;
     if ((size_t)snprintf(h->path, sizeof h->path, "%s", path) >= sizeof h->path)
         return false;
 
-    if (qcow2 || !begins(path, DEV)) {
+    if (qcow2 || !vi_text_begins(path, DEV)) {
         h->kind = qcow2 ? HOME_QCOW2 : HOME_FILE;
         return home_ok(h);
     }
-    if (begins(path, ZVOL))
+    if (vi_text_begins(path, ZVOL))
         h->kind = strstr(home_leaf(path), "-part") ? HOME_DEVICE : HOME_ZVOL;
-    if (!home_ok(h) || begins(path, "/dev/md/"))
+    if (!home_ok(h) || vi_text_begins(path, "/dev/md/"))
         h->kind = HOME_DEVICE;
     return home_ok(h);
 }

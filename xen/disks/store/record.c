@@ -130,28 +130,24 @@ static bool id_of(const char *text, struct vi_id *out)
     return text && strlen(text) == VI_ID_TEXT - 1 && vi_id_parse(out, text) == 0;
 }
 
-static bool comes(const char *text, const char *key)
-{
-    return strncmp(text, key, strlen(key)) == 0;
-}
-
 static bool home(char **text, struct disk_record *r)
 {
-    if (!comes(*text, "home "))
+    if (!vi_text_begins(*text, "home "))
         return true;
 
     const char *is = value(text, "home");
     if (!is || !home_decode(&r->home, is))
         return false;
-    r->made = comes(*text, "made yes\n") && value(text, "made");
+    r->made = vi_text_begins(*text, "made yes\n") && value(text, "made");
     return true;
 }
 
 static bool sector_size(char **text, unsigned *out)
 {
     uint64_t size = 0;
-    bool well = !comes(*text, "sector-size ") || (number(value(text, "sector-size"), &size) &&
-                                                  size > DISK_SECTOR && size <= DISK_SECTOR_MAX);
+    bool well =
+        !vi_text_begins(*text, "sector-size ") || (number(value(text, "sector-size"), &size) &&
+                                                   size > DISK_SECTOR && size <= DISK_SECTOR_MAX);
     *out = (unsigned)size;
     return well;
 }

@@ -30,11 +30,6 @@ static bool next_line(const char **options, struct line *l)
     return true;
 }
 
-static bool begins_with(const char *text, const char *prefix)
-{
-    return !strncmp(text, prefix, strlen(prefix));
-}
-
 static const struct option *valid_option(const char *list, const char *name, const char *value)
 {
     const struct option *o = option_named(list, name);
@@ -50,7 +45,7 @@ static const struct option *valid_option(const char *list, const char *name, con
 
 static bool is_unshown(const char *name)
 {
-    if (begins_with(name, "disk") || begins_with(name, "vif") || begins_with(name, "vfb"))
+    if (vi_text_begins(name, "disk") || vi_text_begins(name, "vif") || vi_text_begins(name, "vfb"))
         return false;
     return !option_named(NULL, name) || !strcmp(name, "numa_placement") ||
            !strcmp(name, "mca_caps");
@@ -63,7 +58,7 @@ bool cfg_keep_unshown(char to[HV_OPTIONS_MAX], const char *from)
 
     strcpy(own, to);
     for (struct line l; next_line(&from, &l);) {
-        if (!is_unshown(l.name) || (loses_screen && begins_with(l.name, "vkb")) ||
+        if (!is_unshown(l.name) || (loses_screen && vi_text_begins(l.name, "vkb")) ||
             options_value(own, l.name, copy, sizeof copy))
             continue;
 
@@ -131,7 +126,7 @@ static const char *spelling_of(const char *name, char *value)
         return "generate";
     if (!strcmp(name, "vga") && !strcmp(value, "std"))
         return "stdvga";
-    if (!begins_with(name, "on_"))
+    if (!vi_text_begins(name, "on_"))
         return value;
 
     char *gap = strchr(value, '_');
@@ -192,7 +187,7 @@ static void add_options(char *out, const char *options)
     add_viridian(out, options);
     for (struct line l; next_line(&options, &l);) {
         const struct option *o = valid_option(NULL, l.name, l.value);
-        bool is_written = !strcmp(l.name, "vcpus") || begins_with(l.name, "viridian");
+        bool is_written = !strcmp(l.name, "vcpus") || vi_text_begins(l.name, "viridian");
         /* It is the default, and `xl create` warns of any mention. */
         bool is_needless = !strcmp(l.name, "msr_relaxed") && !strcmp(l.value, "0");
 
@@ -229,7 +224,7 @@ static void add_pairs(char *out, const char *options, struct cfg_device of)
     snprintf(prefix, sizeof prefix, "%s%u.", of.name, of.number);
     for (struct line l; next_line(&rest, &l);) {
         const char *key = l.name + strlen(prefix);
-        if (!begins_with(l.name, prefix) || !valid_option(of.list, key, l.value) ||
+        if (!vi_text_begins(l.name, prefix) || !valid_option(of.list, key, l.value) ||
             !strcmp(key, implied))
             continue;
 
@@ -249,7 +244,7 @@ static void add_disk(char *out, const struct cfg_guest *g, unsigned i)
     const struct hv_disk *k = &g->is.disks[i];
     const struct cfg_place *at = &g->disk[i];
     const char *options = g->is.options;
-    bool is_drbd = begins_with(at->text, STORAGE_DRBD);
+    bool is_drbd = vi_text_begins(at->text, STORAGE_DRBD);
     bool is_drive = !at->text[0] || has_line(options, "disk", i, "cdrom=1");
 
     ADD(out, "    \"vdev=%s,access=%s,format=%s,", k->vdev, k->readonly ? "ro" : "rw",

@@ -3,16 +3,9 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/text.h"
 #include "peer/client/commands/backup/internal.h"
 #include "peer/client/commands/guest/config.h"
-
-static bool is_among(const char *word, const char *words)
-{
-    char spaced[64];
-
-    snprintf(spaced, sizeof spaced, " %s ", word);
-    return strstr(words, spaced) != NULL;
-}
 
 /* ---- from a file ---- */
 
@@ -23,7 +16,7 @@ static int create_from_file(struct cli_client *c, const struct args *a, msgpack_
     const struct cli_option *o;
 
     for (unsigned i = 0; (o = cli_option_at(a->command, i)); i++)
-        if (cli_option_text(a, o) && !is_among(o->name, " file timeout "))
+        if (cli_option_text(a, o) && !vi_text_has_word(" file timeout ", o->name, ' '))
             other = o->name;
     if (other)
         return cli_usage("the file says all about the guest, also its network: leave out `--%s`",
@@ -116,8 +109,9 @@ static int create_from_images(struct cli_client *c, const struct args *a, msgpac
 
     cli_write_env(&of_env, &f, false, false, 1, 1, a->check);
     for (const struct cli_param *p = of_env.param; p->key; p++)
-        if (!is_among(p->key,
-                      " name guests first head head_host add shares strict ssh_keys user_data "))
+        if (!vi_text_has_word(
+                " name guests first head head_host add shares strict ssh_keys user_data ", p->key,
+                ' '))
             *end++ = *p;
 
     if (!a->json && !a->check && f.cloud.image[0])

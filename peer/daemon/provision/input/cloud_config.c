@@ -9,6 +9,7 @@
 #include <yaml.h>
 
 #include "peer/base/array.h"
+#include "peer/base/text.h"
 #include "peer/common/config/config.h"
 
 #define DEPTH_MOST 100 /* libyaml's time grows with the square of the depth */
@@ -190,13 +191,9 @@ static bool is_cut_base64(const yaml_node_t *n)
     return digits % 4 != 0;
 }
 
-/* The list has a blank before and after each word. */
 static bool is_among(const char *word, const char *list)
 {
-    char padded[16];
-    return !strchr(word, ' ') &&
-           (size_t)snprintf(padded, sizeof padded, " %s ", word) < sizeof padded &&
-           strstr(list, padded);
+    return !strchr(word, ' ') && vi_text_has_word(list, word, ' ');
 }
 
 static bool has_known_tag(const yaml_node_t *n)
