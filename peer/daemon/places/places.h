@@ -8,7 +8,7 @@
 #include "peer/daemon/places/whose.h"
 
 /* ---- rules.c: where guests may be ---- */
-/* Does a rule forbid the guest to be on that host? If so, `text` gets the rule in words. */
+/* The rule that forbids the guest to be on that host, or NULL. `text` gets it in words. */
 const struct policy_rule *places_rules_against(struct daemon *d, const struct env *e,
                                                const struct vi_id *guest, const struct vi_id *host,
                                                char text[POLICY_RULE_TEXT]);
