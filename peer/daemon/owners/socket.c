@@ -136,7 +136,7 @@ const struct rpc_entry owner_methods[] = {
     {"guest.rollback", owner_do_snapshot, CHANGES, TAKES(NEEDED("guest"), NEEDED("snapshot"))},
     {"guest.console", owner_do_console, CHANGES,
      TAKES(NEEDED("guest"), NUMBER("position", INT64_MAX))},
-    {"console.join", owner_do_join, CHANGES, TAKES(NEEDED("host"), NEEDED("ticket"))},
+    {"console.join", owner_do_join, CHANGES, TAKES(TEXT("host"), TEXT("ticket"))},
     {.name = NULL}};
 
 static bool names_another(struct rpc_call *call, const char *key, const struct env *e)
