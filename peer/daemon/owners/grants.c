@@ -379,6 +379,9 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
 
     *g = (struct granting){
         .d = d, .call = call, .env = e->def.id, .before = e->grant, .is = e->grant};
+    if (!read_owner(g) || !read_added_keys(g) || !read_guests(g) || !read_user_data(g))
+        return;
+
     g->keeps_guests = rpc_flag(call, "keep_guests");
     read_limit(call, "max_guests", &g->is.max_guests);
     read_limit(call, "max_mib", &g->is.max.memory_mib);
@@ -386,8 +389,7 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
     read_limit(call, "max_disk_mib", &g->is.max.disk_mib);
     read_limit(call, "until", &g->is.until);
     read_rights(g);
-    if (read_owner(g) && read_added_keys(g) && read_guests(g) && read_user_data(g) &&
-        !remote_ask_roster(d, &(struct roster_question){.env = g->env}, on_roster, g))
+    if (!remote_ask_roster(d, &(struct roster_question){.env = g->env}, on_roster, g))
         rpc_error(call, VI_EAGAIN, "too many questions are under way: try again in a moment");
 }
 
