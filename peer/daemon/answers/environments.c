@@ -182,27 +182,18 @@ static uint64_t if_given(const struct rpc_call *call, const char *key, enum env_
 
 void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t pause = rpc_number(call, "max_pause_ms");
-    uint64_t run_time_s = rpc_number(call, "run_time_s");
-    bool packing = rpc_flag(call, "packing");
-    bool sharing = rpc_flag(call, "sharing");
     struct env *e = envs_named(d, call);
-    struct env_migration m;
     char why[300] = "";
     int err;
     if (!e)
         return;
 
-    pause = e->migration.max_pause_ms;
-    packing = !e->migration.packing_off;
-    sharing = !e->migration.sharing_off;
-    run_time_s = e->migration.run_time_s;
+    struct env_migration m = e->migration;
+    m.max_pause_ms = (uint32_t)rpc_number_or(call, "max_pause_ms", m.max_pause_ms);
+    m.packing_off = !rpc_number_or(call, "packing", !m.packing_off);
+    m.sharing_off = !rpc_number_or(call, "sharing", !m.sharing_off);
+    m.run_time_s = (uint32_t)rpc_number_or(call, "run_time_s", m.run_time_s);
 
-    m = e->migration;
-    m.max_pause_ms = (uint32_t)pause;
-    m.packing_off = !packing;
-    m.sharing_off = !sharing;
-    m.run_time_s = (uint32_t)run_time_s;
     uint64_t parts = if_given(call, "max_pause_ms", ENV_PART_MAX_PAUSE) |
                      if_given(call, "run_time_s", ENV_PART_RUN_TIME) |
                      if_given(call, "packing", ENV_PART_PACKING_OFF) |
