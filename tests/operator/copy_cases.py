@@ -171,6 +171,23 @@ def a_node_of_a_revoked_host_is_started_on_its_standby(world):
 
 
 @case
+def a_guest_is_stopped_between_its_hosts_revocation_and_its_failover(world):
+    first, host, third = world.home
+    create_on(world, host)
+    must(world, first, "env protect e --disks --wait")
+    standby = standby_of_node(world)
+    world.lab.cut_power(host)
+    clock.sleep(5)
+    must(world, first, "revoke host2 --yes")
+    clock.sleep(2)
+
+    assert not domains_on(standby)
+    must(world, third if standby is first else first, "guest stop e-1")
+    clock.sleep(60)
+    assert not domains_on(first) + domains_on(third)
+
+
+@case
 def a_node_of_a_revoked_host_is_given_up(world):
     standby = lose_the_host_of_a_stopped_node(world)
     must(world, standby, "env unprotect e --force --yes")

@@ -92,7 +92,7 @@ def limit_of_nodes(world):
     most = limit("an environment", "guests that Violin makes")
     equip(world, 64, 64, 64)
     must(world, world.home[0], f"env create e --guests {most} {DISKLESS}")
-    assert str(most) in ended(world, Command(world.home[0], f"env resize e --guests {most + 1}")).error
+    assert str(most) in ended(world, Command(world.home[0], f"env resize e {most + 1}")).error
     assert sum(len(running_on(host)) for host in world.home) == most
 
 

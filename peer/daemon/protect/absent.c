@@ -186,6 +186,29 @@ bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_repor
     return false;
 }
 
+/* No host runs it, and none counts as missing any more. */
+static bool awaits_failover(struct daemon *d, const struct survive_view *v)
+{
+    return v->role == SURVIVE_STANDBY && v->may_take && !v->off && !v->free &&
+           keyring_revoked(d->keyring, &v->entry->owner.host);
+}
+
+bool protect_orphan_next(struct daemon *d, unsigned *pos, struct protect_report *out)
+{
+    struct survive_view v;
+    struct found_guest g;
+
+    while (survive_next(d->survive, pos, &v)) {
+        if (!awaits_failover(d, &v) || host_find_by_id(d, &v.entry->guest, &g))
+            continue;
+
+        *out = (struct protect_report){.guest = v.entry->guest, .env = v.entry->env};
+        snprintf(out->name, sizeof out->name, "%s", protected_name(d, &out->guest));
+        return true;
+    }
+    return false;
+}
+
 /* ---- the control socket ---- */
 
 /* A replica outlasts its protection for a while, and the guest may have come here since. */
@@ -278,9 +301,10 @@ void protect_do_guest_stop(struct daemon *d, struct rpc_call *call)
     const char *name = rpc_text(call, "guest");
     struct survive_view v;
 
-    bool is_ordered =
-        find_named(d, name, &v) && v.ordered && !net_is_alive(d, &v.entry->owner.host);
-    if (is_ordered && !host_guest(d, &v.entry->guest))
+    bool is_to_start =
+        find_named(d, name, &v) &&
+        (awaits_failover(d, &v) || (v.ordered && !net_is_alive(d, &v.entry->owner.host)));
+    if (is_to_start && !host_guest(d, &v.entry->guest))
         rpc_error(call, VI_EAGAIN, "%s is just being started on %s: stop it when it runs",
                   protected_name(d, &v.entry->guest), d->me.name);
     else

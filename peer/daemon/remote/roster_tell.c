@@ -13,6 +13,7 @@
 #include "peer/daemon/remote/roster_wire.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/guests/config.h"
+#include "peer/daemon/protect/protect.h"
 
 /* After a start. A host that hasn't listed its disks by then may have no place for any. */
 #define DISKS_KNOWN_WITHIN (15 * VI_SEC)
@@ -176,6 +177,20 @@ static void add_arriving_off(struct daemon *d, const struct roster_question *q,
     }
 }
 
+/* Otherwise a command that names one would deny it until its failover. */
+static void add_orphans(struct daemon *d, const struct roster_question *q, struct roster_page *p)
+{
+    struct protect_report g;
+
+    for (unsigned pos = 0; q->name[0] && q->remembered && protect_orphan_next(d, &pos, &g);) {
+        struct roster_entry e = {.id = g.guest, .env = g.env, .state = "starting"};
+
+        snprintf(e.name, sizeof e.name, "%s", g.name);
+        if (roster_is_meant(q, e.name, &e.id))
+            roster_page_add(p, &q->after, &e);
+    }
+}
+
 static void add_address(struct roster_entry *e, const uint8_t *ip)
 {
     for (unsigned i = 0; i < e->n_ips; i++)
@@ -294,6 +309,7 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
         add_guests(d, NULL, &q, &p);
         add_restored(d, &q, &p);
         add_arriving_off(d, &q, &p);
+        add_orphans(d, &q, &p);
     }
     if (q.trails && !q.disks && !p.unknown)
         roster_add_trails(d, is_foreign ? from : NULL, &q, &p);
