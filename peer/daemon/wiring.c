@@ -106,6 +106,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_ENVMOVE: return envmove_answer_peer(d, from, body, len, out);
     case CALL_TURNS: return queue_message(d, from, body, len);
     case CALL_GAIN: return gains_answer(d, from, body, len, out);
+    case CALL_LENDING: return lending_answer(d, from, body, len, out);
     case CALL_QUOTA: return quotas_answer(d, body, len, out);
     case CALL_ENVMAKE:
         return (net_is_member(d, from) ? provision_answer_peer
@@ -119,6 +120,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_VIEW: return places_host_answer(d, body, len, out);
     case CALL_CPU: return places_cpu_answer(d, out);
     case CALL_OFFERS: return handover_offers_answer(d, out);
+    case CALL_TRIAL: return handover_trial_answer(d, from, body, len, out);
     case CALL_GUEST_FILE: return guests_file_answer(d, from, body, len, out);
     case CALL_WHOSE: return guests_whose(d, from, body, len, out);
     case CALL_RECIPE: return protect_recipe_answer(d, body, len, out);
@@ -311,7 +313,8 @@ static unsigned by_handovers(const struct daemon *d, uint64_t *kb, double *pct)
 
 static uint64_t disk_room_promised(const struct daemon *d, const struct vi_id *but)
 {
-    return handover_promised_sectors(d->handovers) + provision_sectors_promised(d, but);
+    return handover_promised_sectors(d->handovers) + provision_sectors_promised(d, but) +
+           envmove_sectors_leased(d, but);
 }
 
 static const struct job_source job_sources[] = {
@@ -475,6 +478,8 @@ static const struct handover_hooks handover_hooks = {
     .store = guests_store_off,
     .moved = policy_guest_moved,
     .came = envmove_came,
+    .tried = envmove_tried,
+    .keeps_space = envmove_keep_space,
     .progress = gains_migration,
 };
 

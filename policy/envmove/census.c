@@ -11,6 +11,7 @@
 
 #define CENSUS_FOR  (2 * ENVMOVE_LOOK_FOR)
 #define SPLIT_AFTER 2 /* counts in a row, since one may straddle the end of a move */
+#define STRANDED    3 /* returns in a row that have failed */
 #define COPIES      3 /* hosts that are told the whereabouts with each count */
 #define RETRY_MOST  (6 * VI_HOUR)
 #define HOME        0    /* its place in a census */
@@ -177,6 +178,7 @@ static void gather_at(struct envmoves *s, vi_time now, unsigned target, const ch
         vi_rng_id(s->rng, &m.move);
         if (t->is.by_policy)
             envmove_mark_by_policy(&m.move, &m.env);
+        t->last_try = m.move;
         envmove_tell(s, &m.move, &m.env, "%s", why);
         envmove_expect(s, outlook);
         if (i == HOME)
@@ -226,6 +228,7 @@ static void is_whole(struct envmoves *s, vi_time now, struct envmove_tracked *t,
         t->tries = 0;
         t->retry_at = 0;
     }
+    t->is_stranded &= !at_home;
     t->splits = 0;
     t->whole = true;
     envmove_lead_forget_split(s, now, &t->is.env);
@@ -261,6 +264,8 @@ static void judge(struct envmoves *s, vi_time now, const struct envmove_look *ca
     else if (!t->displaced_since)
         t->displaced_since = now;
 
+    t->is_stranded = domains == 1 && abroad.guests && t->tries >= STRANDED &&
+                     (may_return(s, now, &abroad) || must_flee(s, now, &abroad, at_home));
     if (!s->cfg.automatic || now < t->retry_at || !abroad.guests)
         return;
     if (domains > 1 && t->splits >= SPLIT_AFTER)
@@ -294,6 +299,7 @@ static void begin(struct envmoves *s, vi_time now, struct envmove_tracked *t)
                                     ENVMOVE_DOMAINS);
     if (c->n == 1 || !s->cfg.hooks.env(s->cfg.hooks.arg, &t->is.env, &e)) {
         t->fits_since = t->displaced_since = 0;
+        t->is_stranded = false;
         return;
     }
 
@@ -304,8 +310,12 @@ static void begin(struct envmoves *s, vi_time now, struct envmove_tracked *t)
 
 static void ask_domains(struct envmoves *s, vi_time now, struct envmove_census *c)
 {
-    const struct envmove_msg m = {
-        .kind = ENVMOVE_MSG_COUNT, .n = c->question, .env = c->of->is.env, .flag = c->of->whole};
+    const struct vi_id none = {0};
+    const struct envmove_msg m = {.kind = ENVMOVE_MSG_COUNT,
+                                  .move = c->of->is_stranded ? c->of->last_try : none,
+                                  .n = c->question,
+                                  .env = c->of->is.env,
+                                  .flag = c->of->whole};
     struct vi_id rep;
 
     c->next = now + ENVMOVE_AGAIN;
@@ -374,6 +384,14 @@ void envmove_census_tick(struct envmoves *s, vi_time now)
         if (now >= t->next)
             attend(s, now, t);
     }
+}
+
+const struct vi_id *envmove_stranded(const struct envmoves *s, vi_time now)
+{
+    for (const struct envmove_tracked *t = s->tracked; t < s->tracked + s->n_tracked; t++)
+        if (t->is_stranded)
+            return &t->is.env;
+    return now < s->stranded.until ? &s->stranded.env : NULL;
 }
 
 bool envmove_split_next(const struct envmoves *s, unsigned *pos, struct envmove_split *out)

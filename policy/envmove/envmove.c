@@ -3,6 +3,7 @@
  * decides what to move. */
 #include "policy/envmove/internal.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,6 +54,7 @@ const char *envmove_guest_text(enum envmove_guest_state g)
 void envmove_config_init(struct envmove_config *c)
 {
     memset(c, 0, sizeof *c);
+    c->domain = "that domain";
     c->automatic = true;
     c->per_host = 2;
     c->links = 4;
@@ -67,6 +69,20 @@ void envmove_config_init(struct envmove_config *c)
     c->pause_s = 0.3;
     c->needed = 3;
     c->short_stale = 30 * VI_SEC;
+}
+
+void envmove_name_limit(const char *domain, const struct envmove_limits *limits,
+                        const struct envmove_limits *total, char *why, size_t cap)
+{
+    if (total->guests > limits->guests)
+        snprintf(why, cap, "%s allows %u guest(s), and would have %u", domain, limits->guests,
+                 total->guests);
+    else if (total->kb / 1024 > limits->kb / 1024 || total->pct <= limits->pct)
+        snprintf(why, cap, "%s allows %" PRIu64 " MiB of memory, and would have %" PRIu64, domain,
+                 limits->kb / 1024, total->kb / 1024);
+    else
+        snprintf(why, cap, "%s allows %.4g CPU(s), and would have %.4g", domain, limits->pct / 100,
+                 total->pct / 100);
 }
 
 /* ---- shared ---- */
@@ -217,6 +233,9 @@ static void take(struct envmoves *s, vi_time now, const struct vi_id *from, stru
         if (kin == ENVMOVE_FOREIGN)
             envmove_lead_message(s, now, from, m);
         return;
+    case ENVMOVE_MSG_UNFIT: /* from a host to its lead, and from that to the room */
+        (kin == ENVMOVE_OWN ? envmove_lead_message : envmove_room_message)(s, now, from, m);
+        return;
     case ENVMOVE_MSG_COUNT:
     case ENVMOVE_MSG_SEND: envmove_hosting_message(s, now, from, m); return;
     case ENVMOVE_MSG_COUNTED:
@@ -240,6 +259,7 @@ static void take(struct envmoves *s, vi_time now, const struct vi_id *from, stru
     case ENVMOVE_MSG_WHEREABOUTS: envmove_whereabouts_heard(s, now, &m->whereabouts); break;
     case ENVMOVE_MSG_SHORT: envmove_decide_short(s, now, from); break;
     case ENVMOVE_MSG_GRANTED:
+    case ENVMOVE_MSG_TRYING:
     case ENVMOVE_MSG_BUSY:
     case ENVMOVE_MSG_YIELD:
     case ENVMOVE_MSG_HELD:
@@ -418,6 +438,7 @@ static int step(struct envmoves *s, vi_time now, const struct envmove_event *ev)
             (void)envmove_lease_persisted(s, now, &ev->id, ev->err);
         return 0;
     case ENVMOVE_EV_MOVED: envmove_grant_moved(s, now, ev); return 0;
+    case ENVMOVE_EV_TRIED: envmove_grant_tried(s, now, ev); return 0;
     case ENVMOVE_EV_CAME: envmove_lease_came(s, now, &ev->guest); return 0;
     case ENVMOVE_EV_RECORD: return take_record(s, now, ev);
     case ENVMOVE_EV_MADE_ABROAD: made_abroad(s, now, ev); return 0;
@@ -447,7 +468,7 @@ int envmoves_step(struct envmoves *s, vi_time now, const struct envmove_event *e
     struct envmove_event tick = {.kind = ENVMOVE_EV_TICK};
     /* If an answer allows something, do it at once, and don't wait for the next tick. */
     if (ev->kind == ENVMOVE_EV_MESSAGE || ev->kind == ENVMOVE_EV_PERSISTED ||
-        ev->kind == ENVMOVE_EV_MOVED)
+        ev->kind == ENVMOVE_EV_MOVED || ev->kind == ENVMOVE_EV_TRIED)
         (void)all_of(s, now, &tick);
     return err;
 }

@@ -9,7 +9,8 @@
  *           it migrates its guests by itself, one after another, each with a handover.
  *   lease   a destination host that reserves room for one guest of a move.
  *
- * All leases and grants exist before the first GO, or all are given back. After GO there is no way
+ * All leases and grants exist, and every guest has passed a trial of its migration, before the
+ * first GO. Otherwise all are given back. After GO there is no way
  * back. Whatever must survive a crash is kept by the hosts: they write each grant and lease into
  * their journal before they confirm it. A lead or a room keeps nothing, so any other representative
  * can continue its work. Hosts whose lead is silent report to the present representative. It takes
@@ -59,6 +60,18 @@ struct envmove_limits {
     uint32_t guests;
     uint64_t kb;
     double pct;
+};
+
+/* Names the first limit that `total` passes, or else that of the CPUs. `domain` is the subject. */
+void envmove_name_limit(const char *domain, const struct envmove_limits *limits,
+                        const struct envmove_limits *total, char *why, size_t cap);
+
+/* What a failed trial of a migration is due to. The numbers are sent. */
+enum envmove_obstacle {
+    ENVMOVE_OF_HOST,   /* the destination's disks, images or networks */
+    ENVMOVE_OF_CPU,    /* its CPU or its Xen */
+    ENVMOVE_OF_RETURN, /* the guest couldn't come back from there */
+    ENVMOVE_OF_GUEST   /* no destination would do */
 };
 
 /* An environment, and what our domain allows it. */
@@ -130,6 +143,8 @@ struct envmove_hooks {
     const char *(*shuts_out)(void *arg, const struct vi_id *domain);
     /* May the environment be in that other domain? NULL: in any. */
     bool (*allows)(void *arg, const struct vi_id *env, const struct vi_id *domain);
+    /* May this domain's guests go to that one even if they can't return? NULL: to none. */
+    bool (*is_one_way)(void *arg, const struct vi_id *domain);
     /* Lists living hosts of our domain, this one included. With `env`: those that have guests of
      * it. Without: first those that may have guests of the domain `home` (if that isn't NULL), then
      * those with the most room. */
@@ -173,6 +188,7 @@ struct envmove_hooks {
 
 struct envmove_config {
     struct vi_id self, boot;
+    const char *domain; /* its name in refusals: "that domain" */
     /* A representative acts on shortages. false: it only tells what it would do. Default: true. */
     bool automatic;
     unsigned per_host;    /* guests of a move that leave one host at the same time: 2 */
@@ -218,6 +234,8 @@ enum envmove_event_kind {
     ENVMOVE_EV_PERSISTED, /* id is the record's key; err */
     /* the migration that ENVMOVE_FX_MOVE asked for has ended: guest, peer; err, why */
     ENVMOVE_EV_MOVED,
+    /* The same for ENVMOVE_FX_TRY, with `obstacle`. `on`: the destination is getting ready. */
+    ENVMOVE_EV_TRIED,
     ENVMOVE_EV_CAME,   /* a handover has brought `guest` here, and has ended */
     ENVMOVE_EV_RECORD, /* at start: a record with id and data */
     ENVMOVE_EV_RECORDS_END,
@@ -234,6 +252,7 @@ struct envmove_event {
     size_t len;
     int err;
     const char *why;
+    enum envmove_obstacle obstacle;
     bool on;
     uint64_t kb;
     double pct;
@@ -248,6 +267,9 @@ enum envmove_effect_kind {
     /* Migrate `guest` to `peer`; answer with MOVED. `shift`: it makes room within the domain.
      * `ordered`: the move began with ENVMOVE_EV_START. */
     ENVMOVE_FX_MOVE,
+    /* Check all that this migration would check, without beginning it; answer with TRIED. Unless it
+     * is `ordered`, the guest must also be able to return. */
+    ENVMOVE_FX_TRY,
     /* A guest of env will come here, so prepare to take part in env (on), or it won't come any
      * more. */
     ENVMOVE_FX_EXPECT,
@@ -302,12 +324,27 @@ bool envmove_lease_of(const struct envmoves *s, vi_time now, const struct vi_id 
 /* The same for a guest of that environment, whoever offers it. */
 bool envmove_lease_in(const struct envmoves *s, const struct vi_id *guest, const struct vi_id *env,
                       uint64_t *kb);
+/* The guest's lease, if it has one, keeps so much space for its disks from now on. */
+void envmove_lease_disks(struct envmoves *s, const struct vi_id *guest, uint64_t sectors);
+/* Adds that up, as envmove_leased() does. `but` is a guest that is left out, or NULL. */
+uint64_t envmove_leased_sectors(const struct envmoves *s, const struct vi_id *but);
 /* Adds the leases of that home domain's guests that aren't here yet. */
 void envmove_lease_of_home(const struct envmoves *s, const struct vi_id *home,
                            struct envmove_limits *add);
 /* Is this guest in a move for which its host has given a grant? Then nothing else may migrate
  * it. */
 bool envmove_holds(const struct envmoves *s, const struct vi_id *guest);
+
+/* At a representative: why a trial has ruled that host out for the guest, or with NULL for any
+ * guest of the environment. NULL: none has. */
+const char *envmove_barred(const struct envmoves *s, vi_time now, const struct vi_id *env,
+                           const struct vi_id *guest, const struct vi_id *host);
+
+/* A destination doesn't see a move's ballot, so the id tells it that no person has chosen it. */
+void envmove_mark_by_policy(struct vi_id *move, const struct vi_id *env);
+
+/* At the representatives of both domains: an environment whose return keeps failing, or NULL. */
+const struct vi_id *envmove_stranded(const struct envmoves *s, vi_time now);
 
 /* Does this host lead a move of that environment, or with NULL of any? */
 bool envmove_lead_busy(const struct envmoves *s, const struct vi_id *env);
@@ -391,7 +428,8 @@ struct envmove_item {
     struct vi_id guest, env; /* rules need these */
     uint64_t kb;
     double pct;
-    struct vi_id former; /* the host that is preferred; zero: none */
+    struct vi_id former;           /* the host that is preferred; zero: none */
+    bool is_barred[ENVMOVE_HOSTS]; /* from each bin */
 };
 struct envmove_shift {
     struct vi_id guest;

@@ -48,8 +48,11 @@ static void say_held(struct envmoves *s, vi_time now, const struct envmove_grant
 
 static void answer(struct envmoves *s, vi_time now, const struct envmove_grant *g)
 {
-    struct envmove_msg m = {
-        .kind = ENVMOVE_MSG_GRANTED, .move = g->move, .n = g->ballot, .round = g->answer_round};
+    struct envmove_msg m = {.kind = envmove_trials_passed(s, g) ? ENVMOVE_MSG_GRANTED
+                                                                : ENVMOVE_MSG_TRYING,
+                            .move = g->move,
+                            .n = g->ballot,
+                            .round = g->answer_round};
     if (g->phase == GRANT_GRANTED && g->answer_round)
         envmove_send(s, now, &g->answer_to, &m);
     else
@@ -137,16 +140,21 @@ void envmove_grant_recover(struct envmoves *s, vi_time now, const struct envmove
 
 /* ---- granting ---- */
 
+/* Before that, a plan's places are only to be tried. */
+static bool is_after_go(const struct envmove_places *p)
+{
+    return p->version > 0;
+}
+
 /* May this be granted? Returns ENVMOVE_MSG_GRANTED, or the answer that refuses. */
 static enum envmove_kind judge(struct envmoves *s, const struct envmove_places *p, bool *gone)
 {
     unsigned n = 0, missing = 0;
-    bool busy, placed = false, held_up = false;
+    bool busy, placed = is_after_go(p), held_up = false;
     for (unsigned i = 0; i < p->n; i++) {
         if (!mine(s, p, i))
             continue;
         n++;
-        placed |= !vi_id_is_zero(&p->g[i].to);
         missing += !here(s, &p->g[i].uuid, &busy);
         held_up |= busy;
     }
@@ -179,8 +187,11 @@ static void begin(struct envmoves *s, vi_time now, const struct vi_id *from,
     g->tell_next = now + ENVMOVE_SILENT;
     g->answer_to = *from;
     g->answer_round = m->round;
-    for (unsigned i = 0; i < g->plan.n; i++)
-        g->resumed |= !vi_id_is_zero(&g->plan.g[i].to);
+    g->resumed = is_after_go(&m->plan);
+    if (!g->resumed)
+        envmove_trials_take(g, &m->plan);
+    for (unsigned i = 0; !g->resumed && i < g->plan.n; i++)
+        g->plan.g[i].to = (struct vi_id){0};
     write_down(s, g);
     if (!g->writing)
         g->used = false;
@@ -255,6 +266,8 @@ static void asked_to_grant(struct envmoves *s, vi_time now, const struct vi_id *
             g->until = now + ENVMOVE_TERM;
             g->plan.domain = m->plan.domain;
         }
+        if (g->phase == GRANT_GRANTED && !is_after_go(&m->plan))
+            envmove_trials_take(g, &m->plan);
         if (!g->writing)
             answer(s, now, g);
         return;
@@ -269,6 +282,14 @@ static void asked_to_grant(struct envmoves *s, vi_time now, const struct vi_id *
         say(s, now, from, m, ENVMOVE_MSG_NONE, gone);
     else
         begin(s, now, from, m);
+}
+
+void envmove_grant_tried(struct envmoves *s, vi_time now, const struct envmove_event *ev)
+{
+    struct envmove_grant *g = &s->grant;
+
+    if (g->used && g->phase == GRANT_GRANTED && envmove_trial_over(s, now, g, ev) && !g->writing)
+        answer(s, now, g);
 }
 
 static void released(struct envmoves *s, vi_time now, const struct vi_id *from,
@@ -695,4 +716,6 @@ void envmove_grant_tick(struct envmoves *s, vi_time now)
     }
     if (g->phase == GRANT_GO)
         going(s, now, g);
+    else if (g->phase == GRANT_GRANTED)
+        envmove_trials_tick(s, now, g);
 }

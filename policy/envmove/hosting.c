@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define COUNT_GAP  (250 * VI_MSEC) /* between two looks, however often other domains ask */
+#define WARNS_FOR  (2 * VI_MIN)    /* of a stranded visitor, unless its home repeats that */
 #define ANY_PLACED UINT32_MAX      /* guests that this domain's operators have started stay here */
 
 struct envmove_tally envmove_count(const struct envmoves *s, const struct envmove_look *k,
@@ -77,7 +78,16 @@ void envmove_hosting_message(struct envmoves *s, vi_time now, const struct vi_id
         envmove_lead_forget_split(s, now, &m->env);
     if (c->look < 0 && now >= c->next)
         *c = (struct envmove_counting){envmove_look_begin(s, now, &m->env, NULL), *from, m->n,
-                                       now + COUNT_GAP};
+                                       now + COUNT_GAP, !vi_id_is_zero(&m->move)};
+}
+
+static void note_stranded(struct envmoves *s, vi_time now, const struct vi_id *env,
+                          bool is_stranded)
+{
+    if (is_stranded)
+        s->stranded.env = *env;
+    if (vi_id_equal(&s->stranded.env, env))
+        s->stranded.until = is_stranded ? now + WARNS_FOR : 0;
 }
 
 void envmove_hosting_tick(struct envmoves *s, vi_time now)
@@ -91,5 +101,6 @@ void envmove_hosting_tick(struct envmoves *s, vi_time now)
                             .tally = envmove_count(s, &s->looks[c->look], ANY_PLACED)};
     m.tally.by_order |= envmove_has_turn(s, &s->looks[c->look].env); /* so it isn't recalled */
     envmove_send(s, now, &c->asker, &m);
+    note_stranded(s, now, &s->looks[c->look].env, c->is_stranded && m.tally.guests);
     envmove_look_end(s, &c->look);
 }

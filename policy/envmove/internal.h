@@ -19,6 +19,8 @@
 #define ENVMOVE_BUDGETS 32
 #define ENVMOVE_ROUNDS  4 /* how often another place is requested for guests that got stuck */
 #define ENVMOVE_TRIES   3
+#define ENVMOVE_BARS    256
+#define ENVMOVE_REPLANS 16  /* of a room, for failed trials */
 #define ENVMOVE_TRACKED 128 /* environments whose whereabouts a host remembers */
 
 #define ENVMOVE_VERSION_MOST 60000 /* of a plan */
@@ -101,7 +103,9 @@ enum envmove_kind {
     ENVMOVE_MSG_WHEREABOUTS,
     ENVMOVE_MSG_COUNT,
     ENVMOVE_MSG_COUNTED,
-    ENVMOVE_MSG_SEND
+    ENVMOVE_MSG_SEND,
+    ENVMOVE_MSG_TRYING,
+    ENVMOVE_MSG_UNFIT
 };
 
 struct envmove_whereabouts {
@@ -141,8 +145,8 @@ struct envmove_moving { /* one guest of a move */
 
 struct envmove_places {
     struct vi_id env, domain, lead;
-    /* Counts how often places were assigned. In a ROOM it is the speed of the slowest of them
-     * instead. */
+    /* Counts how often places were assigned, from GO on. In an ASK it is envmove_stamp() instead,
+     * and in a ROOM the speed of the slowest place. */
     unsigned version;
     unsigned n;
     struct envmove_moving g[ENVMOVE_GUESTS];
@@ -150,8 +154,8 @@ struct envmove_places {
 
 struct envmove_msg {
     enum envmove_kind kind;
-    struct vi_id move;
-    uint64_t n; /* a ballot, or the number of a question */
+    struct vi_id move; /* COUNT: a return that has failed, if that keeps happening; else zero */
+    uint64_t n;        /* a ballot, or the number of a question */
     /* ASK and its answers: the round; GO: number of turns; GRANT, GRANTED: the question's number */
     unsigned round;
     bool flag; /* HELD: the host has GO; NONE: its guests are gone; COUNT: it was found whole */
@@ -160,6 +164,7 @@ struct envmove_msg {
     double pct;
     vi_time left;
     int err;
+    enum envmove_obstacle obstacle;
     char why[ENVMOVE_WHY];
     const uint8_t *part; /* PART: `n` is the whole length, and `round` the part's number */
     size_t part_len;
@@ -185,7 +190,9 @@ struct envmove_lead_host {
     struct vi_id id;
     bool granted, went, answered, over;
     struct envmove_asked asked;
-    vi_time granted_at; /* when the GRANT that was answered had been sent */
+    vi_time granted_at;  /* when the GRANT that was answered had been sent */
+    uint64_t tries_from; /* the first GRANT that has named the present places */
+    bool has_passed;     /* the trials of all its guests there */
     vi_time heard;
     unsigned slots;
 };
@@ -218,6 +225,8 @@ struct envmove_lead {
     unsigned round;
     struct envmove_asked asked;
     vi_time heard, ask_until, ask_next;
+    struct vi_id place[ENVMOVE_GUESTS]; /* that are being tried; they are the plan's from GO on */
+    vi_time unfit_since;                /* one of them has failed; 0: none has */
     char why[ENVMOVE_WHY];
 };
 
@@ -240,7 +249,7 @@ struct envmove_room {
     unsigned round;
     vi_time since, entered, next, heard, room_at;
     int look;
-    unsigned tries, looks;
+    unsigned tries, looks, replans;
     uint32_t speed; /* of the slowest host that gets a guest */
     /* Make a new plan when the shifts that are under way have ended. Until then they take up two
      * places each. */
@@ -253,7 +262,22 @@ struct envmove_room {
     char why[ENVMOVE_WHY];
 };
 
+struct envmove_bar {
+    struct vi_id env, guest, host;
+    uint64_t cpu; /* it holds for all hosts with this digest; 0: for `host` */
+    unsigned stamp;
+    vi_time until;
+    char why[ENVMOVE_WHY];
+};
+
+struct envmove_trial {
+    struct vi_id to; /* zero: no place is to be tried */
+    bool runs, has_passed;
+    vi_time next, fails_since;
+};
+
 struct envmove_granted_guest {
+    struct envmove_trial trial;
     unsigned tries;
     vi_time next; /* no new attempt before */
     struct envmove_asked asked;
@@ -286,8 +310,9 @@ struct envmove_lease {
     struct vi_id move, env, home, guest, from, asker;
     uint64_t kb;
     double pct;
-    uint64_t asked; /* the question's number */
-    bool came;      /* its guest has come; kept only until the hypervisor lists it */
+    uint64_t sectors; /* of its guest's disks; they aren't in the record */
+    uint64_t asked;   /* the question's number */
+    bool came;        /* its guest has come; kept only until the hypervisor lists it */
     vi_time since, until;
 };
 
@@ -324,6 +349,8 @@ struct envmove_tracked {
     vi_time displaced_since; /* it has got much less abroad than it would at home; 0: it hasn't */
     unsigned tries;
     vi_time retry_at;
+    struct vi_id last_try; /* the id of that move */
+    bool is_stranded;      /* it should return, and that keeps failing */
 };
 
 struct envmove_census {
@@ -342,6 +369,7 @@ struct envmove_counting { /* for another domain's census */
     struct vi_id asker;
     uint64_t question;
     vi_time next;
+    bool is_stranded; /* so its home says */
 };
 
 struct own_message {
@@ -374,6 +402,12 @@ struct envmoves {
     struct envmove_census census;
     struct envmove_counting counting;
     struct envmove_short shorts[ENVMOVE_SHORTS];
+    unsigned n_bars;
+    struct envmove_bar bar[ENVMOVE_BARS];
+    struct {
+        struct vi_id env;
+        vi_time until;
+    } stranded; /* a visitor, as its home says */
     vi_time said_short, ticked;
     struct {
         struct vi_id env;
@@ -420,9 +454,6 @@ const struct envmove_partial *envmove_join(struct envmoves *s, vi_time now,
                                            const struct vi_id *from, const struct envmove_msg *m);
 
 /* whereabouts.c */
-/* A destination doesn't see a move's ballot, so the id tells it that home's policy wants the move.
- */
-void envmove_mark_by_policy(struct vi_id *move, const struct vi_id *env);
 bool envmove_is_marked(const struct vi_id *move, const struct vi_id *env);
 vi_time envmove_wall(const struct envmoves *s, vi_time now);
 struct envmove_tracked *envmove_tracked(struct envmoves *s, const struct vi_id *env);
@@ -524,7 +555,26 @@ void envmove_room_message(struct envmoves *s, vi_time now, const struct vi_id *f
                           const struct envmove_msg *m);
 void envmove_room_tick(struct envmoves *s, vi_time now);
 
+/* bars.c */
+/* Stands for all in the lead's domain that a bar depends on; 0 for an ordered move. */
+unsigned envmove_stamp(const struct envmoves *s, const struct envmove_lead *l);
+/* A move with that stamp begins. */
+void envmove_bars_review(struct envmoves *s, const struct vi_id *env, unsigned stamp);
+/* Notes what an UNFIT says. */
+void envmove_bar(struct envmoves *s, vi_time now, const struct envmove_room *r,
+                 const struct envmove_msg *m);
+
+/* trial.c */
+/* Takes the places of a GRANT before GO. */
+void envmove_trials_take(struct envmove_grant *g, const struct envmove_places *p);
+bool envmove_trials_passed(const struct envmoves *s, const struct envmove_grant *g);
+void envmove_trials_tick(struct envmoves *s, vi_time now, struct envmove_grant *g);
+/* True: it was the last one to pass. */
+bool envmove_trial_over(struct envmoves *s, vi_time now, struct envmove_grant *g,
+                        const struct envmove_event *ev);
+
 /* grant.c */
+void envmove_grant_tried(struct envmoves *s, vi_time now, const struct envmove_event *ev);
 void envmove_grant_message(struct envmoves *s, vi_time now, const struct vi_id *from,
                            const struct envmove_msg *m);
 void envmove_grant_tick(struct envmoves *s, vi_time now);

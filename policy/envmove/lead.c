@@ -1,6 +1,6 @@
 /* The lead until its GO. LOOKING finds out which hosts have guests of the environment. GRANTING
- * asks each of them for a grant. ASKING asks one domain after the other for room. Then it says GO,
- * and going.c continues.
+ * asks each of them for a grant. ASKING asks one domain after the other for room, and has the hosts
+ * try its places (trial.c). Then it says GO, and going.c continues.
  *
  * If something fails before that, everything is given back (GIVING_BACK). Then the lead tries again
  * after a random time (BACKING_OFF), or ends with REFUSED. If a host has granted another move, the
@@ -14,7 +14,8 @@
 #include "peer/base/move_words.h"
 #include "policy/host/job/served.h"
 
-#define ATTEMPTS 6
+#define ATTEMPTS    6
+#define REPLANS_FOR (6 * VI_SEC) /* then a room that keeps an unfit place is given up */
 
 struct envmove_lead *envmove_lead_find(struct envmoves *s, const struct vi_id *id)
 {
@@ -142,6 +143,9 @@ void envmove_lead_hosts(struct envmove_lead *l)
 static void say_all(struct envmoves *s, vi_time now, struct envmove_lead *l, enum envmove_kind kind)
 {
     struct envmove_msg m = {.kind = kind, .move = l->id, .n = l->ballot, .plan = l->plan};
+
+    for (unsigned i = 0; l->phase == LEAD_ASKING && i < l->plan.n; i++)
+        m.plan.g[i].to = l->place[i];
     for (unsigned i = 0; i < l->n_hosts; i++) {
         if (kind == ENVMOVE_MSG_RELEASE && l->host[i].answered)
             continue;
@@ -351,6 +355,7 @@ static void begin_asking(struct envmoves *s, vi_time now, struct envmove_lead *l
     l->plan.domain = l->domains[l->domain];
     l->round = 0;
     l->heard = now;
+    memset(l->place, 0, sizeof l->place);
     envmove_lead_phase(s, now, l, LEAD_ASKING, "");
     l->ask_until = now + ENVMOVE_ASK_FOR;
     l->ask_next = now;
@@ -386,6 +391,7 @@ void envmove_lead_ask(struct envmoves *s, vi_time now, struct envmove_lead *l)
     struct vi_id rep;
     l->ask_next = now + ENVMOVE_AGAIN;
     m.n = envmove_asking(&l->asked, now);
+    m.plan.version = envmove_stamp(s, l);
     if (!s->cfg.hooks.representative(s->cfg.hooks.arg, &l->plan.domain, &rep))
         return;
     if (l->round > 0) {
@@ -434,6 +440,34 @@ static void asking(struct envmoves *s, vi_time now, struct envmove_lead *l)
         envmove_lead_ask(s, now, l);
 }
 
+/* Room has been found, and is to be tried. Places that are being tried already stay. */
+static void take_places(struct envmove_lead *l, const struct envmove_places *p)
+{
+    bool is_new = false;
+
+    for (unsigned i = 0; i < p->n; i++) {
+        is_new |= !vi_id_equal(&l->place[i], &p->g[i].to);
+        l->place[i] = p->g[i].to;
+    }
+    if (!is_new)
+        return;
+
+    l->unfit_since = 0;
+    snprintf(l->why, sizeof l->why, "the hosts there check the guests, and fetch their images");
+    for (struct envmove_lead_host *h = l->host; h < l->host + l->n_hosts; h++) {
+        h->has_passed = false;
+        h->tries_from = h->asked.seq + 1;
+    }
+}
+
+static bool all_have_passed(const struct envmove_lead *l)
+{
+    for (unsigned i = 0; i < l->n_hosts; i++)
+        if (!l->host[i].has_passed)
+            return false;
+    return true;
+}
+
 /* Room is confirmed. It is certain for `left`, counted from the moment when we asked. */
 static void room(struct envmoves *s, vi_time now, struct envmove_lead *l,
                  const struct envmove_msg *m)
@@ -449,7 +483,13 @@ static void room(struct envmoves *s, vi_time now, struct envmove_lead *l,
         next_domain(s, now, l, "the hosts that have room there are too slow for the move to pay");
         return;
     }
-    if (!granted(l, now, ENVMOVE_MARGIN)) {
+
+    take_places(l, &m->plan);
+    if (!all_have_passed(l) && l->unfit_since && now - l->unfit_since > REPLANS_FOR) {
+        next_domain(s, now, l, l->why);
+        return;
+    }
+    if (!granted(l, now, ENVMOVE_MARGIN) || !all_have_passed(l)) {
         l->renewed = now; /* grants and leases are renewed together */
         say_all(s, now, l, ENVMOVE_MSG_GRANT);
         return;
@@ -462,18 +502,54 @@ static void room(struct envmoves *s, vi_time now, struct envmove_lead *l,
 
 /* ---- messages ---- */
 
+static void passed(vi_time now, struct envmove_lead *l, struct envmove_lead_host *h)
+{
+    bool is_news = !h->has_passed;
+
+    h->has_passed = true;
+    if (is_news && l->phase == LEAD_ASKING && all_have_passed(l))
+        l->ask_next = now; /* the answer brings GO */
+}
+
+static void unfit(struct envmoves *s, vi_time now, struct envmove_lead *l,
+                  const struct envmove_msg *m)
+{
+    bool is_tried = false;
+    struct vi_id rep;
+
+    for (unsigned i = 0; i < l->plan.n; i++)
+        is_tried |=
+            vi_id_equal(&l->plan.g[i].uuid, &m->guest) && vi_id_equal(&l->place[i], &m->peer);
+    if (!is_tried)
+        return;
+    if (m->obstacle == ENVMOVE_OF_GUEST) {
+        give_back(s, now, l, LEAD_REFUSED, m->why);
+        return;
+    }
+
+    memcpy(l->why, m->why, sizeof l->why);
+    if (!l->unfit_since)
+        l->unfit_since = now;
+    if (s->cfg.hooks.representative(s->cfg.hooks.arg, &l->plan.domain, &rep))
+        envmove_send(s, now, &rep, m);
+}
+
 static void grant_answered(struct envmoves *s, vi_time now, struct envmove_lead *l,
                            struct envmove_lead_host *h, const struct envmove_msg *m)
 {
     bool before_go = l->phase == LEAD_GRANTING || l->phase == LEAD_ASKING;
     vi_time asked;
     h->heard = now;
-    if (m->kind == ENVMOVE_MSG_GRANTED) {
-        if (envmove_answered(&h->asked, m->round, &asked)) {
-            h->granted = true;
-            h->granted_at = asked;
-        }
-    } else if (m->kind == ENVMOVE_MSG_NONE && l->phase == LEAD_GIVING_BACK)
+    if (m->kind == ENVMOVE_MSG_GRANTED || m->kind == ENVMOVE_MSG_TRYING) {
+        if (!envmove_answered(&h->asked, m->round, &asked))
+            return;
+        h->granted = true;
+        h->granted_at = asked;
+        if (m->kind == ENVMOVE_MSG_GRANTED && m->round >= h->tries_from)
+            passed(now, l, h);
+    } else if (m->kind == ENVMOVE_MSG_UNFIT && l->phase == LEAD_ASKING)
+        unfit(s, now, l, m);
+    else if (m->kind == ENVMOVE_MSG_NONE && l->phase == LEAD_GIVING_BACK)
         h->answered = true;
     else if (m->kind == ENVMOVE_MSG_NONE && before_go) {
         h->granted = false;

@@ -142,6 +142,24 @@ bool envmove_lease_in(const struct envmoves *s, const struct vi_id *guest, const
     return false;
 }
 
+void envmove_lease_disks(struct envmoves *s, const struct vi_id *guest, uint64_t sectors)
+{
+    struct envmove_lease *e = find(s, guest);
+
+    if (e)
+        e->sectors = sectors;
+}
+
+uint64_t envmove_leased_sectors(const struct envmoves *s, const struct vi_id *but)
+{
+    uint64_t sectors = 0;
+
+    for (const struct envmove_lease *e = s->lease; e < s->lease + ENVMOVE_LEASES; e++)
+        if (e->sectors && !e->came && counts(s, e) && !(but && vi_id_equal(&e->guest, but)))
+            sectors += e->sectors;
+    return sectors;
+}
+
 void envmove_lease_of_home(const struct envmoves *s, const struct vi_id *home,
                            struct envmove_limits *add)
 {
@@ -166,8 +184,11 @@ static int judge(struct envmoves *s, const struct envmove_msg *m, char *why, siz
     if (here(s, &m->guest))
         return vi_fail(VI_EEXIST, why, cap, "the destination has a copy of the guest already");
     if (!env.at_home &&
-        (m->kb > env.limits.kb || m->pct > env.limits.pct || env.limits.guests == 0))
-        return vi_fail(VI_EFULL, why, cap, "the limits for its domain would be exceeded");
+        (m->kb > env.limits.kb || m->pct > env.limits.pct || env.limits.guests == 0)) {
+        envmove_name_limit(s->cfg.domain, &env.limits, &(struct envmove_limits){1, m->kb, m->pct},
+                           why, cap);
+        return VI_EFULL;
+    }
     (void)envmove_leased(s, &kb, &pct);
     return s->cfg.hooks.can_take(s->cfg.hooks.arg, m->kb, m->pct, kb, pct, why, cap);
 }

@@ -35,7 +35,7 @@ struct planner {
     struct work bin[ENVMOVE_HOSTS];
     unsigned n_bins, most;
     struct envmove_plan *out;
-    unsigned order[ENVMOVE_GUESTS]; /* the items, the largest first */
+    unsigned order[ENVMOVE_GUESTS]; /* of the items: see goes_before() */
     unsigned n;
     const struct envmove_item *items;
     const struct policy_rules *rules; /* NULL: there are none */
@@ -99,6 +99,11 @@ static bool may_be(const struct planner *p, const struct vi_id *guest, const str
     return !policy_rule_against(&v, env, tag, &p->ids[bin].id) && apart(p, guest, env, bin);
 }
 
+static bool takes(const struct planner *p, const struct envmove_item *it, unsigned bin)
+{
+    return !it->is_barred[bin] && may_be(p, &it->guest, &it->env, bin);
+}
+
 /* Combines CPU and memory into one number, each measured in units of the average free room. */
 static double size_of(const struct planner *p, uint64_t kb, double pct)
 {
@@ -130,6 +135,24 @@ static void load(struct planner *p, const struct envmove_bin *bins)
     memset(p->placed, 0, sizeof p->placed);
 }
 
+static unsigned count_bars(const struct planner *p, const struct envmove_item *it)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < p->n_bins; i++)
+        n += it->is_barred[i];
+    return n;
+}
+
+/* An item with fewer bins to choose from goes first, and then the larger one. */
+static bool goes_before(const struct planner *p, const struct envmove_item *a,
+                        const struct envmove_item *b)
+{
+    if (count_bars(p, a) != count_bars(p, b))
+        return count_bars(p, a) > count_bars(p, b);
+    return size_of(p, a->kb, a->pct) > size_of(p, b->kb, b->pct);
+}
+
 static void prepare(struct planner *p, const struct envmove_bin *bins)
 {
     double pct = 0;
@@ -142,10 +165,7 @@ static void prepare(struct planner *p, const struct envmove_bin *bins)
     p->mean_pct = pct > 1 ? pct : 1;
     for (unsigned i = 0; i < p->n; i++) {
         unsigned k = i;
-        double size = size_of(p, p->items[i].kb, p->items[i].pct);
-        for (; k > 0 &&
-               size_of(p, p->items[p->order[k - 1]].kb, p->items[p->order[k - 1]].pct) < size;
-             k--)
+        for (; k > 0 && goes_before(p, &p->items[i], &p->items[p->order[k - 1]]); k--)
             p->order[k] = p->order[k - 1];
         p->order[k] = i;
     }
@@ -253,8 +273,7 @@ static bool place_one(struct planner *p, unsigned item, bool *taken)
     unsigned found = p->n_bins, cost = 0;
     for (unsigned i = 0; i < p->n_bins; i++)
         /* the best bin in which nothing has to move */
-        if (p->bin[i].arrivals && fits(&p->bin[i], it->kb, it->pct) &&
-            may_be(p, &it->guest, &it->env, i) &&
+        if (p->bin[i].arrivals && fits(&p->bin[i], it->kb, it->pct) && takes(p, it, i) &&
             (found == p->n_bins || is_better(p, it, i, found)))
             found = i;
     if (found < p->n_bins) {
@@ -265,7 +284,7 @@ static bool place_one(struct planner *p, unsigned item, bool *taken)
     before = *p;
     plan_before = *p->out;
     for (unsigned i = 0; i < p->n_bins; i++) {
-        if (!p->bin[i].arrivals || !p->bin[i].n || !may_be(p, &it->guest, &it->env, i))
+        if (!p->bin[i].arrivals || !p->bin[i].n || !takes(p, it, i))
             continue;
         if (clear(p, i, taken, it) && (found == p->n_bins || p->out->n_shifts < cost)) {
             found = i;
@@ -333,13 +352,12 @@ static unsigned gather(struct planner *p, struct thing *t)
 
 static bool put_in(struct planner *p, struct thing *t)
 {
-    const struct vi_id *guest = t->g ? &t->g->uuid : &p->items[t->item].guest,
-                       *env = t->g ? &t->g->env : &p->items[t->item].env;
     unsigned found = p->n_bins;
     if (t->g && fits(&p->bin[t->from], t->kb, t->pct))
         found = t->from;
     for (unsigned i = 0; found == p->n_bins && i < p->n_bins; i++)
-        if (p->bin[i].arrivals && fits(&p->bin[i], t->kb, t->pct) && may_be(p, guest, env, i))
+        if (p->bin[i].arrivals && fits(&p->bin[i], t->kb, t->pct) &&
+            (t->g ? may_be(p, &t->g->uuid, &t->g->env, i) : takes(p, &p->items[t->item], i)))
             found = i;
     if (found == p->n_bins)
         return false;

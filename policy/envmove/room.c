@@ -5,7 +5,7 @@
  * again whether the other domain is within its limits. All leases exist by then, so if two
  * representatives did this at the same time, both see what the other has reserved. Then the phase
  * is ROOM, as long as the lead keeps asking. If something fails, it makes a new plan, up to
- * ENVMOVE_TRIES times, and then refuses.
+ * ENVMOVE_TRIES times, and then refuses. It also plans again if a guest fails its trial.
  *
  * A domain gets ENVMOVE_ROOMS_EACH rooms at a time, its limits in total, and a number of shifts per
  * hour. A room that isn't used is taken back after ENVMOVE_ASK_FOR. */
@@ -150,8 +150,9 @@ static bool uncounted(const struct envmove_room *r, const struct envmove_look *k
     return !r->at_home && n >= ENVMOVE_HOSTS - 1;
 }
 
-static bool within_limits(const struct envmove_room *r, const struct envmove_look *k,
-                          bool with_asked)
+/* False: why names the limit. */
+static bool within_limits(const struct envmoves *s, const struct envmove_room *r,
+                          const struct envmove_look *k, bool with_asked, char why[ENVMOVE_WHY])
 {
     struct envmove_limits sum = {0};
     for (unsigned i = 0; i < k->n_hosts; i++)
@@ -165,6 +166,7 @@ static bool within_limits(const struct envmove_room *r, const struct envmove_loo
         sum.kb += r->plan.g[i].kb;
         sum.pct += r->plan.g[i].pct;
     }
+    envmove_name_limit(s->cfg.domain, &r->limits, &sum, why, ENVMOVE_WHY);
     return r->at_home || (sum.guests <= r->limits.guests && sum.kb <= r->limits.kb &&
                           sum.pct <= r->limits.pct + 0.5);
 }
@@ -201,7 +203,8 @@ static unsigned bins_of(const struct envmoves *s, struct envmove_room *r,
 static bool are_alike(const struct envmove_item *a, const struct envmove_item *b)
 {
     return a->kb == b->kb && vi_id_is_zero(&a->former) && a->pct >= SERVED_ENOUGH * b->pct &&
-           b->pct >= SERVED_ENOUGH * a->pct;
+           b->pct >= SERVED_ENOUGH * a->pct &&
+           !memcmp(a->is_barred, b->is_barred, sizeof a->is_barred);
 }
 
 /* The guests are listed host by host. Those that shared a host talk most, and share one again. */
@@ -233,13 +236,15 @@ static uint32_t slowest_place(const struct envmove_room *r, const struct envmove
 }
 
 /* A job may get next to nothing abroad. So even a home without free CPUs takes it back, if an
- * operator says so, or if the census has found it displaced. */
+ * operator says so, or if the census has found it displaced or split. A job that takes turns may
+ * join its other part in any domain, because the queue gives it its CPUs. */
 static bool may_crowd(struct envmoves *s, const struct envmove_room *r)
 {
     const struct envmove_tracked *t = envmove_tracked(s, &r->plan.env);
     bool is_ordered = !envmove_is_marked(&r->move, &r->plan.env);
 
-    return r->at_home && (is_ordered || (t && t->displaced_since));
+    return envmove_has_turn(s, &r->plan.env) ||
+           (r->at_home && (is_ordered || (t && (t->displaced_since || t->splits))));
 }
 
 /* Gives every host the same CPU more, so that all guests fit, and still go to the emptiest ones. */
@@ -256,6 +261,16 @@ static void overbook(struct envmove_bin *bins, unsigned n_bins, const struct env
         bins[i].free_pct += all_pct - least_pct;
 }
 
+/* Why one of the room's places is barred; NULL: none is. */
+static const char *barred_place(const struct envmoves *s, vi_time now, const struct envmove_room *r)
+{
+    const char *why = NULL;
+
+    for (unsigned i = 0; !why && i < r->plan.n; i++)
+        why = envmove_barred(s, now, &r->plan.env, &r->plan.g[i].uuid, &r->place[i].host);
+    return why;
+}
+
 /* The CPUs that are kept for a job may be in use until its nodes come, so only memory is leased. */
 static bool follow_turn(struct envmoves *s, vi_time now, struct envmove_room *r)
 {
@@ -269,17 +284,59 @@ static bool follow_turn(struct envmoves *s, vi_time now, struct envmove_room *r)
         r->place[i].host = hosts[i];
     r->crowds = true;
     r->speed = 0;
-    phase(s, now, r, ROOM_LEASING, "");
+    if (barred_place(s, now, r))
+        refuse(s, now, r, barred_place(s, now, r));
+    else
+        phase(s, now, r, ROOM_LEASING, "");
     return true;
+}
+
+/* Bars each item from the hosts where it has failed, or with `of_all` where any has. Returns the
+ * reason of a bar, or NULL if there is none. */
+static const char *bar_items(const struct envmoves *s, vi_time now, const struct envmove_room *r,
+                             struct envmove_item *items, unsigned n_bins, bool of_all)
+{
+    const char *first = NULL;
+
+    for (unsigned b = 0; b < n_bins; b++) {
+        const char *why = envmove_barred(s, now, &r->plan.env, NULL, &r->bins[b]);
+
+        first = first ? first : why;
+        for (struct envmove_item *it = items; it < items + r->plan.n; it++)
+            it->is_barred[b] =
+                why && (of_all || envmove_barred(s, now, &it->env, &it->guest, &r->bins[b]));
+    }
+    return first;
+}
+
+/* A job's guests are mostly alike. So the first choice is to avoid all hosts where one has failed,
+ * which spares the others their own failures. */
+static int find_places(struct envmoves *s, vi_time now, struct envmove_room *r,
+                       struct envmove_bin *bins, unsigned n_bins, struct envmove_item *items,
+                       unsigned shifts, char why[ENVMOVE_WHY])
+{
+    const struct policy_rules *rules =
+        s->cfg.hooks.rules ? s->cfg.hooks.rules(s->cfg.hooks.arg) : NULL;
+    const char *bar = bar_items(s, now, r, items, n_bins, true);
+    int err =
+        envmove_plan(&r->shifts, bins, n_bins, items, r->plan.n, shifts, rules, why, ENVMOVE_WHY);
+
+    if (err && bar) {
+        (void)bar_items(s, now, r, items, n_bins, false);
+        err = envmove_plan(&r->shifts, bins, n_bins, items, r->plan.n, shifts, rules, why,
+                           ENVMOVE_WHY);
+        snprintf(why, ENVMOVE_WHY, "%s", bar);
+    }
+    if (!err)
+        keep_neighbours(&r->shifts, items, r->plan.n, rules);
+    return err;
 }
 
 static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
 {
     static struct envmove_bin bins[ENVMOVE_HOSTS];
     const struct envmove_look *k = &s->looks[r->look];
-    struct envmove_item items[ENVMOVE_GUESTS];
-    const struct policy_rules *rules =
-        s->cfg.hooks.rules ? s->cfg.hooks.rules(s->cfg.hooks.arg) : NULL;
+    struct envmove_item items[ENVMOVE_GUESTS] = {0};
     char why[ENVMOVE_WHY] = "";
     unsigned n = bins_of(s, r, k, bins), most = budget(s, now, &r->domain, 0);
     most = most < s->cfg.shifts_most ? most : s->cfg.shifts_most;
@@ -289,8 +346,8 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
                "counted");
         return;
     }
-    if (!within_limits(r, k, true)) {
-        refuse(s, now, r, "more than this domain takes in of its home domain's guests");
+    if (!within_limits(s, r, k, true, why)) {
+        refuse(s, now, r, why);
         return;
     }
     if (follow_turn(s, now, r))
@@ -306,18 +363,17 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
         items[i].pct =
             fmin(policy_level(r->plan.g[i].pct, s->cfg.range_high), envmove_largest_pct(k));
     }
-    int err = envmove_plan(&r->shifts, bins, n, items, r->plan.n, most, rules, why, sizeof why);
+    int err = find_places(s, now, r, bins, n, items, most, why);
 
     r->crowds = err && may_crowd(s, r);
     if (r->crowds) {
         overbook(bins, n, items, r->plan.n);
-        err = envmove_plan(&r->shifts, bins, n, items, r->plan.n, 0, rules, why, sizeof why);
+        err = find_places(s, now, r, bins, n, items, 0, why);
     }
     if (err) {
         refuse(s, now, r, why);
         return;
     }
-    keep_neighbours(&r->shifts, items, r->plan.n, rules);
     memset(r->place, 0, sizeof r->place);
     for (unsigned i = 0; i < r->plan.n; i++)
         r->place[i].host = r->bins[r->shifts.place[i]];
@@ -328,11 +384,22 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
     phase(s, now, r, r->shifts.n_shifts ? ROOM_SHIFTING : ROOM_LEASING, "");
 }
 
+/* If two rooms of a domain took their leases at once, each would count the other's against the
+ * limits, and both might refuse. */
+static bool must_wait(const struct envmoves *s, const struct envmove_room *r)
+{
+    for (const struct envmove_room *o = s->room; o < s->room + ENVMOVE_ROOMS; o++)
+        if (o->used && vi_id_equal(&o->domain, &r->domain) &&
+            (o->look >= 0 || o->phase == ROOM_LEASING || o->phase == ROOM_CHECKING))
+            return true;
+    return false;
+}
+
 static void looking(struct envmoves *s, vi_time now, struct envmove_room *r)
 {
-    if (r->look < 0)
+    if (r->look < 0 && !must_wait(s, r))
         r->look = envmove_look_begin(s, now, NULL, &r->home);
-    else if (s->looks[r->look].done)
+    else if (r->look >= 0 && s->looks[r->look].done)
         plan(s, now, r);
 }
 
@@ -443,10 +510,12 @@ static void checking(struct envmoves *s, vi_time now, struct envmove_room *r)
             refuse(s, now, r, "not all hosts have said which guests of its home domain they have");
         return;
     }
-    if (within_limits(r, &s->looks[r->look], false))
+
+    char why[ENVMOVE_WHY];
+    if (within_limits(s, r, &s->looks[r->look], false, why))
         phase(s, now, r, ROOM_ROOM, "");
     else
-        refuse(s, now, r, "more than this domain takes in of its home domain's guests");
+        refuse(s, now, r, why);
 }
 
 static void keep(struct envmoves *s, vi_time now, struct envmove_room *r)
@@ -483,6 +552,22 @@ static void lease_answered(struct envmoves *s, vi_time now, struct envmove_room 
     }
 }
 
+static void trial_failed(struct envmoves *s, vi_time now, struct envmove_room *r,
+                         const struct envmove_msg *m)
+{
+    envmove_bar(s, now, r, m);
+
+    bool has_leases = r->phase != ROOM_LOOKING && r->phase != ROOM_SHIFTING;
+    if (!has_leases || !barred_place(s, now, r))
+        return;
+    if (++r->replans > ENVMOVE_REPLANS) {
+        refuse(s, now, r, m->why);
+        return;
+    }
+    drop(s, now, r);
+    phase(s, now, r, ROOM_LOOKING, m->why);
+}
+
 /* ---- asked ---- */
 
 static const char *why_unknown(struct envmoves *s, const struct vi_id *domain)
@@ -496,7 +581,8 @@ static const char *why_unknown(struct envmoves *s, const struct vi_id *domain)
 }
 
 static const char *unfit(struct envmoves *s, const struct envmove_msg *m,
-                         const struct vi_id *domain, struct envmove_env *env)
+                         const struct vi_id *domain, struct envmove_env *env,
+                         char text[ENVMOVE_WHY])
 {
     unsigned of_domain = 0;
     for (unsigned i = 0; i < ENVMOVE_ROOMS; i++)
@@ -510,8 +596,11 @@ static const char *unfit(struct envmoves *s, const struct envmove_msg *m,
         return "the environment may not be here";
     if (s->cfg.hooks.allows && !s->cfg.hooks.allows(s->cfg.hooks.arg, &m->plan.env, domain))
         return "the environment may not be in your domain";
-    if (!env->at_home && env->limits.guests < m->plan.n)
-        return "more than this domain takes in of its home domain's guests";
+    if (!env->at_home && env->limits.guests < m->plan.n) {
+        envmove_name_limit(s->cfg.domain, &env->limits,
+                           &(struct envmove_limits){.guests = m->plan.n}, text, ENVMOVE_WHY);
+        return text;
+    }
     return NULL;
 }
 
@@ -537,6 +626,7 @@ static void begin(struct envmoves *s, vi_time now, const struct vi_id *from,
 {
     struct envmove_room *r = find(s, &m->move);
     struct envmove_env env = {0};
+    char text[ENVMOVE_WHY];
     const char *why;
     for (unsigned i = 0; i < ENVMOVE_ROOMS; i++)
         if (s->room[i].used && &s->room[i] != r && vi_id_equal(&s->room[i].domain, domain) &&
@@ -549,10 +639,9 @@ static void begin(struct envmoves *s, vi_time now, const struct vi_id *from,
         if (s->room[i].phase == ROOM_REFUSED)
             r = &s->room[i];
     if (!r) {
-        char full[ENVMOVE_WHY];
-        snprintf(full, sizeof full, "%d environments are moving here already, which is the most",
+        snprintf(text, sizeof text, "%d environments are moving here already, which is the most",
                  ENVMOVE_ROOMS);
-        answer(s, now, from, m, ENVMOVE_MSG_REFUSE, full);
+        answer(s, now, from, m, ENVMOVE_MSG_REFUSE, text);
         return;
     }
     if (r->used) {
@@ -561,11 +650,13 @@ static void begin(struct envmoves *s, vi_time now, const struct vi_id *from,
     } else
         r->look = -1;
     r->used = false; /* a room of an earlier round doesn't count against this one */
-    why = unfit(s, m, domain, &env);
+    why = unfit(s, m, domain, &env, text);
     if (why) {
         answer(s, now, from, m, ENVMOVE_MSG_REFUSE, why);
         return;
     }
+    if (m->round == 0)
+        envmove_bars_review(s, &m->plan.env, m->plan.version);
     memset(r, 0, sizeof *r);
     r->used = true;
     r->move = m->move;
@@ -639,19 +730,19 @@ void envmove_room_message(struct envmoves *s, vi_time now, const struct vi_id *f
     }
     if (!r)
         return;
-    if (m->kind == ENVMOVE_MSG_BACK) { /* `n` guests have come, if all have */
-        bool is_its_own = s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) == ENVMOVE_FOREIGN &&
-                          vi_id_equal(&domain, &r->domain);
 
-        if (is_its_own && m->n) {
-            forget(s, r);
-        } else if (is_its_own && r->phase != ROOM_REFUSED) {
-            refuse(s, now, r, "given back");
-            r->is_given_back = true;
-        }
-    } else if (m->kind == ENVMOVE_MSG_SHIFTED)
+    bool is_open_to_sender = s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) == ENVMOVE_FOREIGN &&
+                             vi_id_equal(&domain, &r->domain) && r->phase != ROOM_REFUSED;
+    if (m->kind == ENVMOVE_MSG_BACK && is_open_to_sender && m->n) { /* all `n` guests have come */
+        forget(s, r);
+    } else if (m->kind == ENVMOVE_MSG_BACK && is_open_to_sender) {
+        refuse(s, now, r, "given back");
+        r->is_given_back = true;
+    } else if (m->kind == ENVMOVE_MSG_UNFIT && is_open_to_sender)
+        trial_failed(s, now, r, m);
+    else if (m->kind == ENVMOVE_MSG_SHIFTED)
         shifted(now, r, from, m);
-    else
+    else if (m->kind == ENVMOVE_MSG_LEASED || m->kind == ENVMOVE_MSG_NOLEASE)
         lease_answered(s, now, r, from, m);
 }
 

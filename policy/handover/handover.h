@@ -308,6 +308,10 @@ const char *handovers_broken(const struct handovers *h);
 
 /* ---- queries ---- */
 
+/* A running guest as a trial of its migration offers it. They return as codec.h says. */
+int handover_guest_encode(const struct handover_guest *g, uint8_t *out, size_t cap);
+int handover_guest_decode(struct handover_guest *g, const uint8_t *data, size_t len);
+
 /* Would its offer fit into one message, if its disks had no wishes? */
 bool handover_is_small(const struct handover_guest *g);
 

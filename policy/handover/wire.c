@@ -127,6 +127,11 @@ static const struct codec offer_codec = CODEC(message, OFFER_MAX, F_TUPLE(
     F_OPTIONAL(F_UINT(message, guest.off, HANDOVER_STARTS)),
     F_LATER));
 
+static const struct codec trial_codec = CODEC(handover_guest, OFFER_MAX, F_TUPLE(
+    F_FIELDS_OF(guest_codec),
+    F_FIELDS_OF(wishing_disks_codec),
+    F_LATER));
+
 #define IN(kinds, ...)  F_WHEN(message, kind, kinds, __VA_ARGS__)
 #define WITH_DISKS(...) F_WHEN(message, version, IS(VERSION_DISKS), __VA_ARGS__)
 
@@ -296,6 +301,18 @@ int handover_offer_decode(struct message *m, const struct vi_id *id, const uint8
     m->kind = MSG_OFFER;
     m->id = *id;
     return handover_disks_ok(&m->guest) ? 0 : VI_EPROTO;
+}
+
+int handover_guest_encode(const struct handover_guest *g, uint8_t *out, size_t cap)
+{
+    return codec_encode(&trial_codec, g, out, cap);
+}
+
+int handover_guest_decode(struct handover_guest *g, const uint8_t *data, size_t len)
+{
+    int err = codec_decode(&trial_codec, g, data, len);
+
+    return err || handover_disks_ok(g) ? err : VI_EPROTO;
 }
 
 /* ---- other messages, and records ---- */

@@ -341,6 +341,22 @@ static bool fit_stopped_nodes(struct decision *d, struct turn_quote *out)
     return may_move && turn_fit(d->b, d->position, out);
 }
 
+/* The nodes that come from another domain may not suit each host. */
+static bool fit_nodes(struct decision *d, struct turn_quote *out)
+{
+    const struct turns_hooks *hooks = &d->s->cfg.hooks;
+    struct turn_host *all = d->b->host, *end = all + d->b->n_hosts;
+    if (!hooks->avoids || d->j->wish.request.kind != TURN_WISH_MOVE)
+        return turn_fit(d->b, d->position, out);
+
+    for (struct turn_host *h = all; h < end; h++)
+        h->is_avoided = hooks->avoids(hooks->domains.arg, &d->j->env, &h->id);
+    bool fits = turn_fit(d->b, d->position, out);
+    for (struct turn_host *h = all; h < end; h++)
+        h->is_avoided = false;
+    return fits;
+}
+
 static void place_for_asker(struct decision *d)
 {
     struct turn_job *j = d->j;
@@ -349,7 +365,7 @@ static void place_for_asker(struct decision *d)
     if (!j->is.at_home && exceeds_limits(d->b, j))
         return;
 
-    if (!(starts ? fit_stopped_nodes(d, &q) : turn_fit(d->b, d->position, &q)))
+    if (!(starts ? fit_stopped_nodes(d, &q) : fit_nodes(d, &q)))
         answer(j, ANSWER_WAITS);
     else if (j->wish.is_firm && q.harm <= j->wish.most_harm + HARM_ROUNDED)
         take_picks(d);

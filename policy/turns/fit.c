@@ -40,7 +40,7 @@ static unsigned seats_beside(const struct turn_job *j, const struct turn_host *h
     unsigned running = j->shape.running ? h->own : 0;
     bool is_closed = h->closed_s > 0 && turn_left_s(j) > h->closed_s;
 
-    if (!h->is.takes_nodes || is_closed)
+    if (!h->is.takes_nodes || is_closed || h->is_avoided)
         return 0;
     return seats_in(j, turn_cpus_for(j, h) - taken - h->spared, running + nodes_in(j, h->free_kb));
 }

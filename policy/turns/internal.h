@@ -65,6 +65,7 @@ struct turn_host {
     double busy_s;   /* until the jobs so far are expected to have ended */
     double closed_s; /* it is kept for an overdue job, and takes only jobs that end by then */
     /* Within a quote. */
+    bool is_avoided;
     int released, lacking;
     unsigned own, picks; /* nodes that the job has there, and would get */
 };

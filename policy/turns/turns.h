@@ -76,6 +76,8 @@ struct turns_hooks {
     bool (*may_wish)(void *arg, const struct vi_id *host);
     /* Does this host lead a move of the environment to another domain? */
     bool (*leads_move)(void *arg, const struct vi_id *env);
+    /* Has a guest of it been found unable to migrate to that host? It may be NULL. */
+    bool (*avoids)(void *arg, const struct vi_id *env, const struct vi_id *host);
 };
 
 struct turns_config {

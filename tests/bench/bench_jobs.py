@@ -35,6 +35,7 @@ AIMS = {"paper-1": 34, "paper-2": 38, "small": 24, "whole": 27, "whole-others": 
 DELAY_AIMS = {"small": 0.5, "whole": 0.5, "slow-link": 0.5, "busy": 0.5, "chatty": 0.75, "speeds": 0.75}
 TURNAROUND_ABOVE, LATER_PCT_MOST = 0.04, 3
 LATER = 1.1
+SPLIT_MOST_S = 10  # between two migrations of one move
 IMPATIENT = os.environ.get("IMPATIENT") == "1"
 DEFINITIONS = {
     "sooner_pct": "by how much the sum of the jobs' times is less than in mode observe with each job at home; "
@@ -43,10 +44,14 @@ DEFINITIONS = {
     "slowdown": "the mean of each job's time from its order to its end, divided by its work; its delay is that less 1",
     "worst_slowdown": "the highest of those",
     "turnaround": "the sum of those times, divided by the sum of the work",
+    "unfit_migrations": "those that a destination has refused for its CPU or its Xen",
+    "split_s": "the longest time that a job was in two domains while none of its guests migrated",
+    "not_home": "jobs that end where they can't return from, and idle environments that end abroad",
     "planner": "central; knows speeds and traffic (tests/sim/experiments/policy_planner.c)",
     "queue": "central, with EASY backfill (tests/sim/experiments/policy_queue.c)"}
 UNITS = {"sooner_pct": "%", "later_pct": "%", "migrations": "guests", "slowdown": "×", "worst_slowdown": "×",
          "turnaround": "×"}
+HARMS = {"unfit_migrations": "guests", "split_s": "s", "not_home": "jobs"}
 
 
 class Times(NamedTuple):
@@ -59,6 +64,7 @@ class Times(NamedTuple):
 class Played(NamedTuple):
     jobs: list[Times]
     migrations: float
+    harms: dict[str, float]  # where sites differ
 
     def figures(self) -> dict[str, float]:
         taken = sum(job.taken for job in self.jobs)
@@ -92,7 +98,15 @@ def play(lines: list[str], systems: list[str], seed: int) -> dict[str, Played]:
             sys.exit(f"under {system}, the job {job} has never begun")
         return Times(work.get(job, 0), values["static", f"{job}_execution_s"], taken)
 
-    return {name: Played([times(job, system) for job in jobs], values[system, "migrations"])
+    def harms(system: str) -> dict[str, float]:
+        if (system, "unfit_migrations") not in values:
+            return {}
+        envs = [w[1] for w in words if w[0] == "environment"]
+        return {"unfit_migrations": values[system, "unfit_migrations"],
+                "split_s": max(values[system, f"{env}_split_s"] for env in envs),
+                "not_home": sum(values[system, f"{env}_{'stranded' if env in jobs else 'abroad'}"] for env in envs)}
+
+    return {name: Played([times(job, system) for job in jobs], values[system, "migrations"], harms(system))
             for name, system in played.items()}
 
 
@@ -145,18 +159,21 @@ def experiments(case: str, log: list[jobs_streams.Job] | None, seed: int) -> lis
     streams = [jobs_streams.made_up(seed, n) if log is None else jobs_streams.of_log(log, n) for n in numbers]
     if not any(jobs for stream in streams for jobs in stream):
         sys.exit(f"the log has no jobs on the days of the streams {numbers}")
-    return [jobs_cases.of_stream(sites, stream) for stream in streams if any(stream)]
+    return [jobs_cases.of_stream(sites, stream) for stream in streams if any(stream)] + [jobs_cases.peaks()] * (case == "mixed")
 
 
 def systems_of(case: str, wanted: list[str]) -> list[str]:
-    """Only streams have estimates, and the planner would take hours for a busy one."""
+    """Only streams have estimates, and the planner would take hours for a busy one. Only Violin knows that sites differ."""
     systems = ["violin"] if case == "busy" else SHARING
     systems = systems + (WITH_ESTIMATES if case in jobs_cases.SITES_OF_CASE else [])
+    systems = ["violin", "violin-turns"] if case == "mixed" else systems
     return [system for system in systems if system in wanted or not wanted]
 
 
 def figures_of(case: str, parts: list[Played]) -> dict[str, float]:
-    found = Played([job for part in parts for job in part.jobs], sum(part.migrations for part in parts)).figures()
+    found = Played([job for part in parts for job in part.jobs], sum(part.migrations for part in parts), {}).figures()
+    for harm in parts[0].harms:
+        found[harm] = (max if harm == "split_s" else sum)(part.harms[harm] for part in parts)
     if case.startswith("paper"):
         found["sooner_pct"] = min(part.figures()["sooner_pct"] for part in parts)
     return found
@@ -164,6 +181,9 @@ def figures_of(case: str, parts: list[Played]) -> dict[str, float]:
 
 def verdict(case: str, system: str, figures: dict[str, dict[str, float]]) -> str:
     own, queue = figures[system], figures.get("queue-shortest")
+    if case == "mixed":
+        is_met = own["unfit_migrations"] == own["not_home"] == 0 and own["split_s"] <= SPLIT_MOST_S
+        return f"{', '.join(f'{harm} {own[harm]:.3g}' for harm in HARMS)}: {'met' if is_met else 'missed'}"
     if system == "violin" and case in AIMS:
         return f"aim {AIMS[case]}: {'met' if own['sooner_pct'] >= AIMS[case] else 'missed'}"
     if system != "violin-turns" or not queue or case not in DELAY_AIMS:
@@ -181,7 +201,7 @@ def verdict(case: str, system: str, figures: dict[str, dict[str, float]]) -> str
 def show(report: Report, case: str, figures: dict[str, dict[str, float]]) -> None:
     for system, found in figures.items():
         for metric, value in found.items():
-            report.add(case, system, metric, UNITS[metric], [value])
+            report.add(case, system, metric, (UNITS | HARMS)[metric], [value])
         digits = {"%": 1, "guests": 0, "×": 3}
         cells = [(f"{found[metric]:.{digits[unit]}f}" if metric in found else "-").rjust(len(metric))
                  for metric, unit in UNITS.items()]

@@ -8,6 +8,8 @@ from jobs_streams import SITES, Stream
 COMMON = ["dom0 2%", "place"]
 TALK = "syncs 10 exchange 1MB/s"
 PAPER_CPUS = (1, 2, 4, 8, 64)
+# The first site has the oldest CPUs, and lends little. The last one has a newer Xen, from which no guest migrates to the others.
+MIXED = "features 0 lends 8", "features 1 lends 12", "features 1 xen 1"
 
 
 class Sites(NamedTuple):
@@ -16,7 +18,7 @@ class Sites(NamedTuple):
     vcpus: int = 2
     wan: str = "10Gb/s"
     talk: str = TALK
-    hosts: str = ""
+    hosts: tuple[str, ...] = ("",) * SITES
 
 
 SITES_OF_CASE = {
@@ -25,7 +27,8 @@ SITES_OF_CASE = {
     "whole-others": Sites(vcpus=8, streams=(1, 4, 6, 7)),
     "slow-link": Sites(wan="1Gb/s"),
     "chatty": Sites(talk="syncs 500 exchange 20MB/s"),
-    "speeds": Sites(hosts="slow 1 60%"),
+    "speeds": Sites(hosts=("slow 1 60%",) * SITES),
+    "mixed": Sites(hosts=MIXED),
     "busy": Sites(streams=(0, 1, 2)),
 }
 
@@ -39,7 +42,7 @@ def estimate(number: int, seconds: int) -> int:
 
 def of_stream(sites: Sites, stream: Stream) -> list[str]:
     lines = ["run 240h", "link 10Gb/s", f"wan {sites.wan} 10ms", *COMMON]
-    lines += [f"domain D{site} hosts 4 cpus 8 memory 128GB {sites.hosts}" for site in range(SITES)]
+    lines += [f"domain D{site} hosts 4 cpus 8 memory 128GB {sites.hosts[site]}" for site in range(SITES)]
     for site, jobs in enumerate(stream):
         for n, job in enumerate(jobs):
             guests = max(1, job.cpus // sites.vcpus)
@@ -62,6 +65,18 @@ def of_paper(scenario: str, cpus: int) -> list[str]:
             lines.append(line.replace(" size ", f" vcpus {cpus} spins {TALK} size "))
         elif kind in ("link", "stage", "run"):
             lines.append(line)
+    return lines
+
+
+def peaks() -> list[str]:
+    """Each of the mixed sites in turn has twice its work for a while. Then its guests idle, and should be at home in the end."""
+    lines = ["run 240h", "link 10Gb/s", *COMMON]
+    lines += [f"domain D{site} hosts 2 cpus 8 memory 128GB {MIXED[site]}" for site in range(SITES)]
+    for site in range(SITES):
+        for n in range(4):
+            name = f"P{site}.{n}"
+            lines += [f"environment {name} in D{site} guests 4 vcpus 2 start {20 + 3000 * site}s memory 4GB used 2GB",
+                      f"stage {name} for 1200s", f"stage {name} demand 2% for 3600s"]
     return lines
 
 

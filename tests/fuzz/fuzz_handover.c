@@ -29,6 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!h || size < 2)
         goto out;
     (void)handover_offer_decode(&offer, &ev.id, data + 1, size - 1);
+    (void)handover_guest_decode(&guest, data + 1, size - 1);
     ev.guest = &guest;
     memset(&guest, 0, sizeof guest);
     if (data[0] & 2) { /* one whose disk moves with it */

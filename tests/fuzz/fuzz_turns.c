@@ -121,7 +121,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                          idle_policy(),
                                          5 * VI_SEC,
                                          1e5,
-                                         {hooks, terms, guests, next_peer, always, always}});
+                                         {hooks, terms, guests, next_peer, always, always, NULL}});
     vi_time now = VI_SEC;
     if (!s)
         return 0;

@@ -344,7 +344,7 @@ def two_successors():
 def two_domains():
     for h, domain in (h1, "earth"), (h2, "venus"):
         h.violin("init", "--domain", domain, "--host", h.name)
-        h.start()
+        h.start({"VIOLIN_FAULT": "envmove.go.journalled:stop"})
     h1.violin("federate", h2.json("federate", "--card")["card"])
     h2.violin("federate", h1.json("federate", "--card")["card"], "--guests", "8", "--memory", "2048", "--cpu", "800")
 
@@ -354,15 +354,19 @@ part("domains", two_domains)
 
 @test
 def an_environment_is_split():
-    """a guest is refused there for its MAC address; then the move is tried again"""
+    """a guest is refused there for a MAC address that was taken after its trial; then the move is tried again"""
     bridge = h1.json("env", "create", "pair")["bridge"]
     h1.violin("env", "allow", "pair", "venus")
     wait_for("venus has its bridge", lambda: run("ip", "-n", h2.ns, "link", "show", bridge), 120)
     macs = [lab.guest(h1, name, bridge=bridge, memory=64, used=32)["mac"] for name in "ab"]
-    lab.guest(h2, "twin", bridge=h2.json("env", "create", "own")["bridge"], mac=macs[1], memory=64, used=32)
-    wait_for("the hosts see them", lambda: len(h1.json("guests")) == 2 and h2.json("guests"))
+    own = h2.json("env", "create", "own")["bridge"]
+    wait_for("the host sees them", lambda: len(h1.json("guests")) == 2)
 
-    assert h1.violin("env", "move", "pair", "venus", check=False, timeout=400).returncode and lab.where("a") == [h2]
+    moving = lab.spawn(h1.ns, h1.program, "-c", h1.conf, "env", "move", "pair", "venus", stderr=subprocess.DEVNULL)
+    wait_for("its host stands still", lambda: os.path.exists(f"{h1.dir}/state/fault-done"), 120)
+    lab.guest(h2, "twin", bridge=own, mac=macs[1], memory=64, used=32)
+    os.kill(h1.pid_of("peer-child"), signal.SIGCONT)
+    assert moving.wait(400) and lab.where("a") == [h2]
     with Advice(h1, "envmove") as a:
         assert "pair" in a.run("violin env moves")
         h2.sim("destroy twin")

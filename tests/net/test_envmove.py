@@ -228,7 +228,7 @@ def limits():
     wait_for("all know the limit", lambda: all(h.json("domains")["domains"][0].get("limit_guests") == 2 for h in venus), 60)
     r = move(earth[0], "venus")
     assert r.returncode == 1 and json.loads(r.stdout)["phase"] == "refused", r
-    assert "takes in" in json.loads(r.stdout)["why"], r.stdout
+    assert "venus allows 2 guest(s), and would have 3" in json.loads(r.stdout)["why"], r.stdout
     assert in_domain(earth), places()
     venus[0].violin("federate", card(earth[0]), "--guests", "8", "--memory", "8192", "--cpu", "800")
     wait_for("all know the limit", lambda: all(h.json("domains")["domains"][0].get("limit_guests") == 8 for h in venus), 60)

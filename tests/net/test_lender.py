@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A domain that lends its hosts keeps them for its own guests, unless `violin federate` promises more."""
+import re
 import time
 
 from harness import main, test
@@ -80,7 +81,7 @@ def a_partner_can_get_more():
     for h in earth, second:
         h.stop()
     second.start()
-    assert "Limits for venus: guests 3, memory 1024 MiB, CPU 400 %, CPU share 30 %" in second.violin("domains").stdout
+    assert re.search(r"venus in earth: \S+ of 3 guests, \S+ of 4 CPUs, \S+ of 1 GiB, CPU share 30 %", second.violin("domains").stdout)
 
 
 with lab:

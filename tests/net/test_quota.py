@@ -49,8 +49,7 @@ def disks_have_a_limit():
     venus.violin("disk", "create", "root", "4M")
     lab.guest(venus, "a", bridge=bridge, memory=256, maxmem=2048, used=150, disk="root", writes=0)
     refused = move("a")
-    assert refused.returncode == 1 and "`violin history`" in refused.stderr, refused
-    assert "foreign-disk-size" in venus.violin("history").stdout
+    assert refused.returncode == 1 and "foreign-disk-size" in refused.stdout, refused
     assert lab.where("a") == [venus]
 
     for h in (earth, second):

@@ -6,7 +6,7 @@ import sys
 import traceback
 
 # The modules below draw their plan when they are imported.
-os.environ.update(SEED="1", HOME_HOSTS="3", AWAY_HOSTS="2", HASTY="0", DELAY="2", LOSS="0", LATE="0")
+os.environ.update(SEED="1", HOME_HOSTS="3", AWAY_HOSTS="2", HASTY="0", DELAY="2", LOSS="0", LATE="0", MACHINES="0")
 
 import burst_cases  # noqa: E402, F401
 import cases  # noqa: E402, F401
@@ -15,6 +15,7 @@ import lender_cases  # noqa: E402, F401
 import limit_cases  # noqa: E402, F401
 import name_cases  # noqa: E402, F401
 import server_cases  # noqa: E402, F401
+import site_cases  # noqa: E402, F401
 import size_cases  # noqa: E402, F401
 import status_cases  # noqa: E402, F401
 from crossings import CROSSINGS  # noqa: E402

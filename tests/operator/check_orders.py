@@ -27,7 +27,7 @@ RIGHTLESS = number("RIGHTLESS", 40)  # commands of a host without `operate`, aft
 LARGE = number("LARGE", 0)  # commands of the large profile, instead of all those
 EVERY_KIND_FROM = 1800
 VARIABLES = """HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS SITES NAMESAKES
-               TURNS RIGHTLESS LARGE""".split()
+               MACHINES TURNS RIGHTLESS LARGE""".split()
 
 
 def operate(world):
@@ -39,7 +39,7 @@ def operate(world):
     shift.add_lanes(world)
     if COMMANDS:
         shift.work(world, math.inf, COMMANDS)
-    if NAMESAKES:
+    if NAMESAKES and not any(PLAN.machines):  # they move in both directions
         namesakes.play(world, NAMESAKES)
     if TURNS:
         turns.play(world, TURNS)

@@ -133,8 +133,9 @@ class Move(Action):
 
     @property
     def piecemeal(self):
-        """An edit refuses it before any guest has left."""
-        return EDIT_WAITS not in self.command.error
+        """An edit refuses it before any guest has left, and so does what a migration to the other domain would meet."""
+        is_unfit = self.to == "away" and "can't move there: " in self.command.error
+        return EDIT_WAITS not in self.command.error and not is_unfit
 
     def choose(self, state):
         self.to = "home" if any(guest.abroad for guest in state.guests.values()) else "away"

@@ -29,12 +29,11 @@ def pace(world, guest):
     return (int(listed(host, guest)["cpu_ms"]) - int(before["cpu_ms"])) / (1000 * seconds * int(before["vcpus"]))
 
 
-def fill(world, hosts):
+def fill(world, hosts, cpus=None):
     """Each host gets a job of its own domain, named like the host, that wants all its CPUs for good."""
     for host in hosts:
-        cpus, _ = PLAN.sizes[host.n]
         job = f"{host.name}job"
-        must(world, host, f"env create {job} --guests 1 --vcpus {cpus} {SMALL}")
+        must(world, host, f"env create {job} --guests 1 --vcpus {cpus or PLAN.sizes[host.n][0]} {SMALL}")
         if (first := host_of(world, f"{job}-1")) is not host:
             must(world, first, f"migrate {job}-1 {host.name} --force")
         must(world, host, f"env rule {job} pin {job}-1 {host.name}")

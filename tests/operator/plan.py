@@ -9,6 +9,8 @@ DEFAULT_TENURE = 12  # seconds of `protect-tenure`
 HASTY = {"settle-time": 0, "cooldown": 10, "no-return": 20, "env-cooldown": 20, "moves-per-hour": 64,
          "arrivals-max": 16, "evaluation-period": 3, "protect-tenure": 8}
 SIZES = (2, 4096), (4, 8192), (128, 262144)  # CPUs, MiB
+# Words for the hypervisors at home, and for those away. In the last three, no guest that has run at home can move away.
+MACHINES = ("", ""), ("generation=1", ""), ("xen=4.20", ""), ("generation=2 xen=4.20", "generation=1")
 
 
 def number(name, default):
@@ -26,6 +28,7 @@ class Plan:
     late_ms: int = 0  # of the hypervisors' answers
     outages_at_once: int = 1
     lost_for_good: int = 0  # hosts, at the end
+    machines: tuple = MACHINES[0]
 
     @property
     def settings(self):
@@ -38,7 +41,7 @@ class Plan:
     def __str__(self):
         return (f"{self.home} and {self.away} hosts, {self.delay_ms} ms, {self.loss_pct} % lost, "
                 f"{self.late_ms} ms late, {self.outages_at_once} outages at once, {self.lost_for_good} lost for good, "
-                f"{'hasty' if self.is_hasty else 'default'} settings")
+                f"{'hasty' if self.is_hasty else 'default'} settings, machines {self.machines}")
 
 
 def draw(seed):
@@ -51,7 +54,7 @@ def draw(seed):
     return Plan(home, away, is_hasty=bool(drawn("HASTY", 0, 1, 1)), delay_ms=drawn("DELAY", 1, 2, 20, 100),
                 loss_pct=drawn("LOSS", 0, 1), late_ms=drawn("LATE", 0, 0, 0, 100),
                 outages_at_once=drawn("OUTAGES", 1, 1, 2), sizes=tuple(dice.choice(SIZES) for _ in range(home + away)),
-                lost_for_good=drawn("FOR_GOOD", 0, 1, 2))
+                lost_for_good=drawn("FOR_GOOD", 0, 1, 2), machines=MACHINES[drawn("MACHINES", *[0] * 9, 1, 2, 3)])
 
 
 SEED = number("SEED", 1)

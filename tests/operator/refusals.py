@@ -5,6 +5,7 @@ from aftermath import Abroad, Disagreement, Moves, OutOfTouch, Protection, Unkno
 from command import PARTLY
 from jobs import TABLE
 from model import AWAY, allows
+from plan import PLAN
 from stage import call, clock
 
 REASONS = []
@@ -619,6 +620,13 @@ def stale_files_in_the_way(lane):
 @explains("not all guests of .* have come home")
 def a_stale_file_has_another_size(case):
     return stale_files_in_the_way(case.action.lane)
+
+
+@explains("can't move there: ")
+def a_trial_of_a_migration_has_failed(case):
+    if "it can't run on" in case.command.said:
+        return any(PLAN.machines) and case.action.to == "away"
+    return outage(case) or a_guest_has_dropped_out_of_the_move(case) or a_stale_file_has_another_size(case)
 
 
 @explains("it is moving already")

@@ -54,7 +54,7 @@ class World:
             os.mkdir(f"{host.dir}/own")
             with open(host.conf, "a") as settings, open(f"{host.dir}/sim/host.conf", "a") as hardware:
                 settings.write(f'disk-adopt = {{"{host.dir}/own"}}\n')
-                hardware.write("stream=0\n")
+                hardware.write(f"stream=0 {PLAN.machines[host in self.away]}\n")
 
         self.form_domain("home", self.home)
         self.form_domain("away", self.away)

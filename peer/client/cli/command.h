@@ -48,7 +48,7 @@ struct args {
     bool no_env, is_private, keep_guests;
     const char *every, *keep, *quota;
     bool now, verify, stop, removes, replicas, recover;
-    const char *storage;
+    const char *storage, *one_way;
     const char *repair, *range;
     bool replace, drop_snapshots;
 };

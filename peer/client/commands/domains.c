@@ -1,6 +1,7 @@
 /* `violin domains`, `federate` and `unfederate`: the domains that trust this one. */
 #include "peer/client/commands/internal.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "peer/base/array.h"
@@ -55,6 +56,43 @@ static void print_limits(const msgpack_object *domain, const msgpack_object *bef
     printf("\n");
 }
 
+/* "1.5 of 4 CPUs". `what` ends both keys, whose numbers are in 1 / `per` of the unit. */
+static void print_use(const msgpack_object *side, const char *what, double per, const char *unit)
+{
+    char key[LIMIT_TEXT];
+
+    snprintf(key, sizeof key, "used_%s", what);
+    if (cli_get(side, key))
+        printf("%.6g", round(10 * cli_get_number(side, key, 0) / per) / 10);
+    else
+        printf("?");
+
+    snprintf(key, sizeof key, "limit_%s", what);
+    double limit = cli_get_number(side, key, 0);
+    if (limit >= UINT32_MAX)
+        printf(" of unlimited %s", unit);
+    else
+        printf(" of %.6g %s", round(100 * limit / per) / 100, unit);
+}
+
+static void print_lending(const msgpack_object *side, const char *home, const char *lender)
+{
+    if (cli_get_number(side, "limit_guests", 0) <= 0)
+        return;
+
+    printf("%s in %s: ", home, lender);
+    print_use(side, "guests", 1, "guests, ");
+    print_use(side, "cpu_pct", 100, "CPUs, ");
+    print_use(side, "memory_mib", 1024, "GiB, ");
+    printf("CPU share %.0f %%\n", cli_get_number(side, "cpu_share_pct", 0));
+}
+
+static void print_one_way(const msgpack_object *domain)
+{
+    if (cli_is_true(domain, "one_way"))
+        printf("Guests may go to %s even if they can't return.\n", cli_text(domain, "domain"));
+}
+
 static void print_domains(const msgpack_object *r)
 {
     if (cli_get(r, "representative"))
@@ -62,9 +100,13 @@ static void print_domains(const msgpack_object *r)
     const msgpack_object *list = cli_get(r, "domains");
     if (list)
         cli_table(list, domain_fields, "this domain is federated with no other");
-    for (const msgpack_object *domain = NULL; cli_each(list, &domain);)
-        if (cli_is_true(domain, "takes_guests"))
-            print_limits(domain, NULL);
+    for (const msgpack_object *domain = NULL; cli_each(list, &domain);) {
+        print_lending(domain, cli_text(domain, "domain"), cli_text(r, "domain"));
+        if (cli_get(domain, "there"))
+            print_lending(cli_get(domain, "there"), cli_text(r, "domain"),
+                          cli_text(domain, "domain"));
+        print_one_way(domain);
+    }
 }
 
 static int print_card(struct cli_client *c, const struct args *a)
@@ -96,6 +138,7 @@ static void print_trust(const msgpack_object *r)
     printf("\n");
     if (before || cli_get_number(r, "limit_guests", 0) > 0)
         print_limits(r, before);
+    print_one_way(r);
 }
 
 static int do_federate(struct cli_client *c, struct args *a)
@@ -117,12 +160,17 @@ static int do_federate(struct cli_client *c, struct args *a)
         !cli_number("`--cpu-share`", a->shares, 0, 100, &share))
         return CLI_USAGE;
 
+    bool is_one_way = a->one_way && !strcmp(a->one_way, "yes");
+    if (a->one_way && !is_one_way && strcmp(a->one_way, "no") != 0)
+        return cli_usage("`--one-way` takes `yes` or `no`, not `%s`", a->one_way);
+
     /* A card that is cut short may look like a name. */
     bool is_name = which != room && cert_name_ok(which) && !strstr(which, "violin-domain");
     const struct cli_param *p = CLI_PARAMS(
         P_TEXT(is_name ? "domain" : "card", which), P_NUMBER_IF(a->guests, "guests", guests),
         P_NUMBER_IF(a->memory, "memory_mib", memory), P_NUMBER_IF(a->cpu, "cpu_pct", cpu),
-        P_NUMBER_IF(a->shares, "cpu_share_pct", share));
+        P_NUMBER_IF(a->shares, "cpu_share_pct", share),
+        P_NUMBER_IF(a->one_way, "one_way", is_one_way));
     int err = cli_order(c, a, "federate", p, &r);
     if (!err && !a->json)
         print_trust(&r);
@@ -159,6 +207,11 @@ static const struct cli_option federate_options[] = {
     CLI_VALUE("cpu-share", 'S', "PERCENT", shares,
               "The part of a full host that these guests keep against this domain's own, up to "
               "that host's `foreign-shares`. At first it is 0, so they get what those leave."),
+    CLI_CHOICE(
+        "one-way", 0, "yes|no", one_way,
+        "Whether Violin may send this domain's guests there even if they can't migrate back, "
+        "as from a newer Xen. At first it may not.",
+        "yes no"),
     {0}};
 
 const struct cli_command cli_domains_commands[] = {
@@ -169,7 +222,8 @@ const struct cli_command cli_domains_commands[] = {
          "It shows which host represents this domain, and for each other domain whether it "
          "trusts this one, too, which host represents it, and how full it is. The last column says "
          "whether this domain takes guests of that one, as `violin federate --guests` allows. "
-         "If it does, the limits follow.",
+         "Below the table is each limit with its use, for the guests of either domain in the "
+         "other. These figures are a few seconds old.",
      .call = {"domains", NULL, print_domains}},
     {.name = "federate",
      .args = "[CARD|DOMAIN]",

@@ -180,7 +180,8 @@ static void print_guest(const msgpack_object *r)
     printf(", %s\n", cli_text(r, "state"));
     print_numbers(cli_get(r, "numbers"));
     print_pace(cli_get(r, "migration"));
-    printf("%s", cli_length(list) ? "\nDecisions\n" : "\nNothing was decided about it yet.\n");
+    if (list)
+        printf("%s", cli_length(list) ? "\nDecisions\n" : "\nNothing was decided about it yet.\n");
     for (uint32_t i = 0; i < cli_length(list); i++)
         print_decision(list, i);
     list = cli_get(r, "hosts");
@@ -292,7 +293,10 @@ static void print_domains(const msgpack_object *r)
 {
     for (const msgpack_object *d = NULL; cli_each(cli_get(r, "domains"), &d);) {
         printf("  %s ", cli_text(d, "domain"));
-        if (cli_is_true(d, "fits"))
+        if (cli_is_true(d, "takes_part"))
+            printf("runs its guests, or did lately: `violin explain GUEST` says what holds one "
+                   "back\n");
+        else if (cli_is_true(d, "fits"))
             printf("has room for all of it, unless its limits for this domain are lower\n");
         else
             printf("can't take all of it: %s\n", cli_text(d, "why"));

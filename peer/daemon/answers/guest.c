@@ -105,7 +105,8 @@ static void write_advice(struct vi_writer *w, const struct hv_guest *g)
     vi_close(w);
 }
 
-static void explain_guest(struct daemon *d, struct rpc_call *call, const struct hv_guest *g)
+static void explain_guest(struct daemon *d, struct rpc_call *call, const struct hv_guest *g,
+                          bool is_brief)
 {
     const struct env *e = envs_of_guest(d, g);
     struct vi_id peer;
@@ -122,12 +123,13 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     policy_write_conditions(d, w, g);
     if (e && g->movable)
         answers_write_pace(d, w, g, NULL);
-    write_decisions(d, w, &g->uuid);
+    if (!is_brief)
+        write_decisions(d, w, &g->uuid);
     write_advice(w, g);
     policy_write_obstacles(d, w, g);
     protection_write_own(d, w, &g->uuid);
     put_array(w, "hosts");
-    while (policy_choice_next(d->policy, &g->uuid, &pos, &peer, &text)) {
+    while (!is_brief && policy_choice_next(d->policy, &g->uuid, &pos, &peer, &text)) {
         vi_open_map(w);
         put_text(w, "host", net_member_name(d, &peer));
         put_text(w, "text", text);
@@ -185,5 +187,5 @@ void answers_do_explain(struct daemon *d, struct rpc_call *call)
     else if (on[0])
         answers_whynot(d, call, g, on);
     else
-        explain_guest(d, call, g);
+        explain_guest(d, call, g, rpc_flag(call, "brief"));
 }

@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/gains/gains.h"
 #include "peer/daemon/host/witness.h"
@@ -253,6 +254,16 @@ static void write_env_guests(struct vi_writer *w, const struct places_hosts *v,
         }
 }
 
+static bool has_hosts_in(struct daemon *d, const struct env *e, const char *domain)
+{
+    struct abroad_host h;
+
+    for (unsigned pos = 0; abroad_next(d, e, &pos, &h);)
+        if (!h.absent && !strcmp(h.domain, domain))
+            return true;
+    return false;
+}
+
 /* Lists the domains in which the environment is allowed, and says which of them would take it. */
 static void write_domains(struct daemon *d, struct vi_writer *w, const struct env *e, uint64_t kb,
                           double pct)
@@ -270,6 +281,7 @@ static void write_domains(struct daemon *d, struct vi_writer *w, const struct en
         vi_open_map(w);
         put_text(w, "domain", domain);
         put_bool(w, "fits", why == NULL);
+        put_flag(w, "takes_part", kb == 0 && has_hosts_in(d, e, domain));
         put_text_if_any(w, "why", why);
         vi_close(w);
     }

@@ -23,6 +23,9 @@ void envmove_free(struct daemon *d);
 /* At the source: a migration of this guest has ended, with err 0 if the guest has migrated. */
 void envmove_moved(struct daemon *d, const struct vi_id *guest_id, const struct vi_id *peer,
                    int err, const char *why);
+/* The same for its trial. */
+void envmove_tried(struct daemon *d, const struct vi_id *guest_id, const struct vi_id *peer,
+                   const struct trial_result *r, enum envmove_obstacle obstacle);
 /* At the destination: a migration has brought this guest here, and is complete. */
 void envmove_came(struct daemon *d, const struct vi_id *guest_id);
 /* At home: a job makes an environment's guests in that domain, from where they return as if the
@@ -49,6 +52,11 @@ int envmove_admit(struct daemon *d, const struct vi_id *guest_id, const struct v
 bool envmove_room_of(const struct daemon *d, const struct vi_id *guest, const struct vi_id *env,
                      uint64_t *kb);
 unsigned envmove_room_leased(const struct daemon *d, uint64_t *kb, double *pct);
+/* As envmove_lease_disks() and envmove_leased_sectors(). */
+void envmove_keep_space(struct daemon *d, const struct vi_id *guest_id, uint64_t sectors);
+uint64_t envmove_sectors_leased(const struct daemon *d, const struct vi_id *but);
+/* At the representative: has a guest of that environment failed its trial on such a host? */
+bool envmove_avoids(void *daemon, const struct vi_id *env_id, const struct vi_id *host);
 /* Before an evaluation of the policy: remembers what leases keep, as the policy counts it. */
 void envmove_snapshot(struct daemon *d);
 /* After an evaluation: if a guest is short and no host of the domain helps, its environment may
@@ -76,6 +84,11 @@ void envmove_order(struct daemon *d, const struct vi_id *env, const char *domain
  * the answer's length or an error. */
 int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                         uint8_t *out);
+
+/* lending.c: CALL_LENDING, and the method `domains`. */
+int lending_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                   uint8_t *out);
+void lending_do_domains(struct daemon *d, struct rpc_call *call);
 
 /* The control socket. */
 void envmove_counts(struct daemon *d, struct vi_writer *w); /* `env_moves` in status */

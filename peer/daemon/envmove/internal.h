@@ -14,14 +14,20 @@ struct envmove_daemon {
     struct quotas *quotas;
     envmove_planned *planned;
     bool represents; /* this host represents its domain, as the core was told */
-    vi_time warn_at;
-    uint64_t leased_kb; /* what leases kept when the policy last evaluated */
+    vi_time warn_at, lending_at;
+    unsigned lending_open; /* gatherings of lending.c */
+    uint64_t leased_kb;    /* what leases kept when the policy last evaluated */
     unsigned next_note;
     struct envmove_note note[ENVMOVE_NOTES];
 };
 
 /* What a member asks of the domain's representative (CALL_ENVMOVE). */
 enum { ENVMOVE_ASK_START = 1, ENVMOVE_ASK_SHOW = 2, ENVMOVE_ASK_CANCEL = 3 };
+
+/* Does that member take part in an environment of that other domain? Its guests may count against
+ * that domain's limits then. */
+bool envmove_takes_in(struct daemon *d, const struct vi_id *peer, const struct vi_id *home);
+void lending_turn(struct daemon *d, vi_time now);
 
 /* Has this move taken some of its guests, and left others behind? */
 bool envmove_has_split(const struct envmove_view *v);

@@ -24,6 +24,8 @@
 #define MAKING_MOST  8  /* claims of one domain for new guests; further ones wait */
 #define ALL_ASKED    64 /* members, up to which all are asked before a guest is made */
 #define CLAIM_LASTS  (2 * CALL_RETRY) /* after its verdict, for the repeated question */
+#define RESERVATIONS 32
+#define RESERVED_FOR (8 * VI_SEC) /* by then the nodes' own claims count */
 
 struct tenant {
     struct vi_id uuid, home;
@@ -44,6 +46,14 @@ struct claim {
     struct envmove_limits total; /* of its domain, with it */
 };
 
+/* For all nodes of one order. It counts only against other orders, since the nodes' claims would
+ * count twice. */
+struct reservation {
+    struct vi_id order, home;
+    struct env_ordered size;
+    vi_time until;
+};
+
 struct holding {
     struct quota_use use;
     uint32_t guests;
@@ -51,6 +61,7 @@ struct holding {
 
 struct quotas {
     struct claim claim[CLAIMS];
+    struct reservation reserved[RESERVATIONS];
     vi_time next;
     unsigned asking; /* rounds under way */
     unsigned n;
@@ -266,6 +277,14 @@ static struct claim verdict_on(struct daemon *d, const struct vi_id *guest,
     return wanted;
 }
 
+static void name_limit(const char *domain, const struct federation_limits *l,
+                       const struct envmove_limits *total, char why[ENVMOVE_WHY])
+{
+    const struct envmove_limits most = {l->guests, (uint64_t)l->memory_mib * 1024, l->cpu_pct};
+
+    envmove_name_limit(domain, &most, total, why, ENVMOVE_WHY);
+}
+
 int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, size_t cap)
 {
     const char *home = visitor_env(d, guest)->def.home;
@@ -283,11 +302,12 @@ int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, siz
                        "%s stays off: a host of %s is silent, so the "
                        "limits can't be checked",
                        s.kept->is.name, d->me.cert.domain);
+
+    char limit[ENVMOVE_WHY];
+    name_limit(d->me.cert.domain, &trust->limits, &c.total, limit);
     return vi_fail(VI_EREFUSED, why, cap,
-                   "%s stays off: %s allows %u guest(s) and %u MiB, and would have %u and %u. Stop "
-                   "another guest, or recall this one",
-                   s.kept->is.name, d->me.cert.domain, trust->limits.guests,
-                   trust->limits.memory_mib, c.total.guests, (unsigned)(c.total.kb / 1024));
+                   "%s stays off: %s. Stop another guest, or recall this one", s.kept->is.name,
+                   limit);
 }
 
 /* Caps keep running guests within the limit for CPU. New ones would gain nothing by being capped.
@@ -302,13 +322,14 @@ static bool exceeds(const struct federation_limits *l, const struct envmove_limi
 static int refuse_making(const struct federation_limits *l, const struct envmove_limits *total,
                          char *why, size_t cap)
 {
-    return vi_fail(
-        VI_EREFUSED, why, cap,
-        "it allows %u guest(s), %u MiB and %u %% of a CPU, and would have %u, %" PRIu64 " and %.0f",
-        l->guests, l->memory_mib, l->cpu_pct, total->guests, total->kb / 1024, total->pct);
+    char limit[ENVMOVE_WHY];
+
+    name_limit("it", l, total, limit); /* the home names this domain */
+    return vi_fail(VI_EREFUSED, why, cap, "%s", limit);
 }
 
-int quotas_could_make(struct daemon *d, const struct env *e, const struct env_ordered *all,
+/* Would such guests be within the limits if their domain had no others here? */
+static int could_make(struct daemon *d, const struct env *e, const struct env_ordered *all,
                       char *why, size_t cap)
 {
     const struct federation_limits *l = &federation_find(d, e->def.home)->trust.limits;
@@ -333,8 +354,7 @@ int quotas_may_make(struct daemon *d, const struct vi_id *guest, const struct en
                     const struct env_ordered *size, char *why, size_t cap)
 {
     const struct federation_trust *trust = &federation_find(d, e->def.home)->trust;
-    int err =
-        quotas_could_make(d, e, size, why, cap); /* others count the claim, so it is bounded */
+    int err = could_make(d, e, size, why, cap); /* others count the claim, so it is bounded */
     if (err)
         return err;
     if (keeps_too_many_visitors(d))
@@ -348,6 +368,63 @@ int quotas_may_make(struct daemon *d, const struct vi_id *guest, const struct en
         return vi_fail(VI_ETIMEDOUT, why, cap,
                        "one of its hosts is silent, so the limits can't be checked");
     return refuse_making(&trust->limits, &c.total, why, cap);
+}
+
+/* The order's own, or else one that has ended. NULL: there is neither. */
+static struct reservation *reservation_for(struct quotas *q, const struct vi_id *order)
+{
+    struct reservation *ended = NULL;
+
+    for (struct reservation *r = q->reserved; r < q->reserved + RESERVATIONS; r++)
+        if (daemon_now() >= r->until)
+            ended = r;
+        else if (vi_id_equal(&r->order, order))
+            return r;
+    return ended;
+}
+
+/* `total` is what the domain would have with this order. An order that only others' reservations
+ * are in the way of waits until these have ended, or have become guests. */
+static bool must_wait(const struct quotas *q, const struct reservation *wanted,
+                      const struct federation_limits *l, struct envmove_limits total,
+                      uint64_t free_kb)
+{
+    uint64_t others_kb = 0;
+
+    for (const struct reservation *r = q->reserved; r < q->reserved + RESERVATIONS; r++) {
+        if (daemon_now() >= r->until)
+            continue;
+        others_kb += r->size.kb;
+        if (vi_id_equal(&r->home, &wanted->home))
+            add_size(&total, &r->size);
+    }
+    return exceeds(l, &total, true) || (others_kb && others_kb + wanted->size.kb > free_kb);
+}
+
+int quotas_reserve(struct daemon *d, const struct vi_id *order, const struct env *e,
+                   const struct env_ordered *all, uint64_t free_kb, char *why, size_t cap)
+{
+    const struct federation_trust *trust = &federation_find(d, e->def.home)->trust;
+    struct reservation wanted = {*order, .size = *all, .until = daemon_now() + RESERVED_FOR};
+    struct reservation *r = reservation_for(d->envmove->quotas, order);
+    int err = could_make(d, e, all, why, cap);
+    if (err || (r && daemon_now() < r->until))
+        return err;
+
+    /* A claim that adds nothing finds out what the domain holds. */
+    struct claim c = verdict_on(d, order, trust, (struct env_ordered){0});
+    if (c.state < CLAIM_GRANTED || !r)
+        return CALL_LATER;
+
+    add_size(&c.total, all);
+    if (exceeds(&trust->limits, &c.total, true))
+        return refuse_making(&trust->limits, &c.total, why, cap);
+
+    wanted.home = c.home;
+    if (must_wait(d->envmove->quotas, &wanted, &trust->limits, c.total, free_kb))
+        return CALL_LATER;
+    *r = wanted;
+    return 0;
 }
 
 uint64_t quotas_max_kb(struct daemon *d, const struct hv_guest *g)
@@ -377,7 +454,8 @@ static uint64_t sectors_of_stopped(struct daemon *d, const char *domain)
     return sectors;
 }
 
-bool quotas_disks_fit(struct daemon *d, const char *domain, uint64_t sectors, char *why, size_t cap)
+bool quotas_disks_fit(struct daemon *d, const char *domain, const struct vi_id *guest,
+                      uint64_t sectors, char *why, size_t cap)
 {
     uint64_t has = sectors_of_stopped(d, domain);
 
@@ -389,7 +467,7 @@ bool quotas_disks_fit(struct daemon *d, const char *domain, uint64_t sectors, ch
 
     uint64_t limit = d->cfg.foreign_disk_size ? (uint64_t)d->cfg.foreign_disk_size * SECTORS_MIB
                                               : (has + host_disks(d)->room) / 2;
-    if (!sectors || has + host_disk_room_promised(d, NULL) + sectors <= limit)
+    if (!sectors || has + host_disk_room_promised(d, guest) + sectors <= limit)
         return true;
     snprintf(why, cap,
              "disks of its domain may take %" PRIu64 " MiB on this host (foreign-disk-size)",
@@ -426,6 +504,14 @@ static void forget_own_cap(const struct daemon *d, const struct vi_id *guest)
 
     if (own_cap(d, guest, &cap))
         (void)store_delete(d->store, STORE_OWN_CAP, guest);
+}
+
+uint32_t quotas_capping_pct(struct daemon *d, const struct hv_guest *g)
+{
+    const struct federation_domain *f = lessee_of(d, g);
+    uint32_t own;
+
+    return f && own_cap(d, &g->uuid, &own) && g->cap != own ? f->trust.limits.cpu_pct : 0;
 }
 
 void quotas_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)

@@ -26,13 +26,17 @@ int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, siz
  * environment's `ordered`. */
 int quotas_may_make(struct daemon *d, const struct vi_id *guest, const struct env *e,
                     const struct env_ordered *size, char *why, size_t cap);
-/* Would such guests be within the limits if their domain had no others here? 0, or VI_EREFUSED. */
-int quotas_could_make(struct daemon *d, const struct env *e, const struct env_ordered *all,
-                      char *why, size_t cap);
+/* At the representative: may all these nodes of e be made or started, on hosts that have `free_kb`?
+ * Returns 0, VI_EREFUSED with why, or CALL_LATER. After 0, no other order gets their place for a
+ * few seconds, in which each node must ask for itself. `order` is the same for each repetition. */
+int quotas_reserve(struct daemon *d, const struct vi_id *order, const struct env *e,
+                   const struct env_ordered *all, uint64_t free_kb, char *why, size_t cap);
+/* If the guest's cap is due to its domain's limit, returns that in percent of a CPU; else 0. */
+uint32_t quotas_capping_pct(struct daemon *d, const struct hv_guest *g);
 /* A guest leaves with the cap that it came with. */
 void quotas_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
 /* Do disks of so many sectors fit beside those of the domain's other guests on this host? */
-bool quotas_disks_fit(struct daemon *d, const char *domain, uint64_t sectors, char *why,
-                      size_t cap);
+bool quotas_disks_fit(struct daemon *d, const char *domain, const struct vi_id *guest,
+                      uint64_t sectors, char *why, size_t cap);
 
 #endif

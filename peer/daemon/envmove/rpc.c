@@ -408,7 +408,12 @@ static struct move_order new_move(struct daemon *d, const struct vi_id *env, con
 void envmove_order(struct daemon *d, const struct vi_id *env, const char *domain,
                    void (*done)(struct daemon *d, const struct vi_id *env, int err))
 {
-    pass_on(&(struct order){d, .is = new_move(d, env, domain), .done = done});
+    const struct env *e = envs_by_id(d, env);
+    struct order o = {d, .is = new_move(d, env, domain), .done = done};
+
+    if (e && strcmp(domain, e->def.home) != 0) /* so it only goes where it can return from */
+        envmove_mark_by_policy(&o.is.move, env);
+    pass_on(&o);
 }
 
 void envmove_do_env_move(struct daemon *d, struct rpc_call *call)

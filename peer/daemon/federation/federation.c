@@ -498,7 +498,9 @@ const char *federation_refuses_env(struct daemon *d, const struct env *e, const 
                  (unsigned long long)s->memory_free_mib, (double)kb / 1024);
         return out;
     }
-    if ((double)s->cpu_pct < (double)s->cpu_used_pct + pct) {
+
+    bool needs_cpus = strcmp(domain, e->def.home) != 0; /* a home takes its guests without */
+    if (needs_cpus && (double)s->cpu_pct < (double)s->cpu_used_pct + pct) {
         snprintf(out, cap, "it has %.0f %% of a CPU free, %.0f are needed",
                  fmax(0, (double)s->cpu_pct - (double)s->cpu_used_pct), pct);
         return out;
@@ -509,6 +511,13 @@ const char *federation_refuses_env(struct daemon *d, const struct env *e, const 
 const struct federation_domain *federation_domain_at(const struct daemon *d, unsigned i)
 {
     return &d->federation->domain[i];
+}
+
+bool federation_is_one_way(struct daemon *d, const char *domain)
+{
+    const struct federation_domain *f = federation_find(d, domain);
+
+    return f && f->trust.limits.one_way;
 }
 
 bool federation_knows(struct daemon *d, const char *domain)

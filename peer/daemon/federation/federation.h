@@ -9,6 +9,18 @@
 /* How long a host of another domain is remembered that doesn't repeat its presence. */
 #define FEDERATION_FORGET (35 * VI_MIN)
 
+/* What the running guests of one domain use in another. */
+struct federation_use {
+    bool is_known;
+    uint32_t guests, memory_mib, cpu_pct;
+};
+
+/* Its guests here, and ours there. envmove/lending.c finds that out. */
+struct federation_lending {
+    struct federation_use here, there;
+    struct federation_limits limits_there; /* known with `there` */
+};
+
 /* A domain that this domain trusts. Whether it trusts us, too, shows only when something is heard
  * of it. */
 struct federation_domain {
@@ -16,7 +28,8 @@ struct federation_domain {
     struct federation_trust trust;
     struct federation_view view; /* version 0: nothing is known of it */
     vi_time heard;               /* when its latest summary came; 0: never */
-    bool viewed;                 /* a view came since this process started */
+    struct federation_lending lending;
+    bool viewed; /* a view came since this process started */
     /* Where the host names in trust.with.seed led last; family 0: nowhere, or it has digits. */
     struct mesh_addr named[FEDERATION_SEEDS];
 };
@@ -29,6 +42,8 @@ struct federation_domain *federation_find_key(struct daemon *d, const struct vi_
 bool federation_knows(struct daemon *d, const char *domain);
 /* Returns 0, or a vi_err with why. */
 int federation_unfederate(struct daemon *d, const char *domain, char *why, size_t cap);
+/* May this domain's guests go there even if they can't return? */
+bool federation_is_one_way(struct daemon *d, const char *domain);
 /* Does this domain trust any other? */
 bool federation_any(const struct daemon *d);
 /* The i-th place of the table, up to FEDERATION_DOMAINS; see `used`. */

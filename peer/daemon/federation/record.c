@@ -86,7 +86,8 @@ const struct signed_codec federation_trust_signed = {label, FEDERATION_RECORD_TR
         F_BOOL(federation_trust, withdrawn),
         F_ANY(federation_trust, version),
         F_BIN(federation_trust, cert, cert_len),
-        F_OPTIONAL(F_UINT(federation_trust, limits.cpu_share_pct, FEDERATION_SHARE_MOST))))};
+        F_OPTIONAL(F_UINT(federation_trust, limits.cpu_share_pct, FEDERATION_SHARE_MOST),
+            F_OPTIONAL(F_UINT(federation_trust, limits.one_way, 1)))))};
 
 const struct signed_codec federation_summary_signed = {label, FEDERATION_RECORD_SUMMARY,
     CODEC(federation_summary, SUMMARY_BODY_MAX, F_TUPLE(

@@ -65,6 +65,7 @@ int federation_card_decode(struct federation_card *c, const char *text, const ch
 struct federation_limits {
     uint32_t guests, memory_mib, cpu_pct;
     uint32_t cpu_share_pct; /* of a full host, which they keep against this domain's own guests */
+    uint32_t one_way;       /* 1: this domain's guests may go there even if they can't return */
 };
 
 struct federation_trust {

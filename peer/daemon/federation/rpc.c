@@ -45,6 +45,15 @@ static void write_limits(struct vi_writer *w, const struct federation_limits *l)
     put_uint(w, "cpu_share_pct", l->cpu_share_pct);
 }
 
+static void write_use(struct vi_writer *w, const struct federation_use *u)
+{
+    if (!u->is_known)
+        return;
+    put_uint(w, "used_guests", u->guests);
+    put_uint(w, "used_memory_mib", u->memory_mib);
+    put_uint(w, "used_cpu_pct", u->cpu_pct);
+}
+
 static void write_domain(struct daemon *d, struct vi_writer *w, const struct federation_domain *f,
                          vi_time now)
 {
@@ -60,6 +69,7 @@ static void write_domain(struct daemon *d, struct vi_writer *w, const struct fed
     put_text(w, "state", state_of(f, now));
     put_id(w, "authority", &a);
     put_bool(w, "takes_guests", l->guests > 0);
+    put_flag(w, "one_way", l->one_way);
     put_uint(w, "hosts_with_us", here);
     if (f->heard)
         put_number(w, "heard_s", (double)(now - f->heard) / 1e6);
@@ -71,6 +81,13 @@ static void write_domain(struct daemon *d, struct vi_writer *w, const struct fed
         write_summary(w, &f->view.summary);
     if (l->guests)
         write_limits(w, l);
+    write_use(w, &f->lending.here);
+    if (fresh && f->lending.there.is_known) {
+        put_map(w, "there");
+        write_limits(w, &f->lending.limits_there);
+        write_use(w, &f->lending.there);
+        vi_close(w);
+    }
     vi_close(w);
 }
 
@@ -152,6 +169,7 @@ static void read_limits(struct rpc_call *call, struct federation_limits *l)
     l->memory_mib = (uint32_t)rpc_number_or(call, "memory_mib", l->memory_mib);
     l->cpu_pct = (uint32_t)rpc_number_or(call, "cpu_pct", l->cpu_pct);
     l->cpu_share_pct = (uint32_t)rpc_number_or(call, "cpu_share_pct", l->cpu_share_pct);
+    l->one_way = (uint32_t)rpc_number_or(call, "one_way", l->one_way);
 }
 
 /* NULL for a card with an unknown authority: it inherits nothing from a domain of the same name. */
@@ -204,6 +222,7 @@ void federation_do_federate(struct daemon *d, struct rpc_call *call)
     if (f)
         put_text(w, "state", state_of(f, daemon_now()));
     write_limits(w, &limits);
+    put_flag(w, "one_way", limits.one_way);
     if (had) {
         put_map(w, "before");
         write_limits(w, &before);

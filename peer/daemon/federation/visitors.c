@@ -13,6 +13,7 @@
  * open only to the rows with RPC_READ until somebody chooses. */
 static const struct visit_rule rules[] = {
     {"guest.show", VISIT_GUEST, RPC_READ, "guest", "guest", VISIT_PLAIN},
+    {"explain", VISIT_GUEST, RPC_READ, "guest", "guest", VISIT_PLAIN},
     {"guest.start", VISIT_GUEST, RPC_OPERATE, "guest", "guest yes anywhere", VISIT_NEEDS_QUOTA},
     {"guest.stop", VISIT_GUEST, RPC_OPERATE, "guest", "guest force", VISIT_PLAIN},
     {"guest.reboot", VISIT_GUEST, RPC_OPERATE, "guest", "guest", VISIT_PLAIN},

@@ -1,30 +1,57 @@
 /* At the destination: finds out whether a guest that another host offers may come, and tells the
- * core. The policy judges the room, then the disks are asked for, then the hypervisor. */
+ * core. The policy judges the room, then the disks are asked for, then the hypervisor.
+ *
+ * A trial (CALL_TRIAL) takes the same way, but only its asker is told. */
 #include "peer/daemon/handover/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/codec.h"
+#include "peer/base/fail.h"
 #include "peer/base/phrases.h"
 #include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/settings.h"
 #include "peer/daemon/envs/tenants.h"
 
 #define ADMIT_AGAIN (50 * VI_MSEC)
+#define TRIAL_KEPT  (5 * VI_SEC) /* after its latest question */
+
+const struct codec trial_result_codec =
+    CODEC(trial_result, CALL_BODY_MAX,
+          F_TUPLE(F_RANGE(trial_result, err, -1000, 0), F_TEXT(trial_result, why),
+                  F_BOOL(trial_result, is_fetching), F_LATER));
 
 /* Freed when the core has its answer. */
 struct admission {
     struct daemon *d;
     struct vi_id id, peer;
+    struct trial *trial; /* NULL: it is a handover's */
     bool off;
     struct hv_description description;
     struct vi_id bases[HANDOVER_DISKS];
 };
 
+static void end_trial(struct admission *w, int err, const char *why)
+{
+    struct trial *t = w->trial;
+
+    t->state = err == HANDOVER_LOOKS ? TRIAL_DUE : TRIAL_OVER;
+    t->result.err = err;
+    snprintf(t->result.why, sizeof t->result.why, "%s", err ? why : "");
+    if (err && !t->result.is_fetching)
+        w->d->streams->hooks->keeps_space(w->d, &t->guest, 0);
+    free(w);
+}
+
 static void admitted(struct admission *w, int err, const char *why)
 {
+    if (w->trial) {
+        end_trial(w, err, why);
+        return;
+    }
+
     struct handover_event ev = {.kind = HANDOVER_EV_ADMITTED, .id = w->id, .err = err, .why = why};
     memcpy(ev.bases, w->bases, sizeof ev.bases);
     (void)handovers_step(w->d->handovers, daemon_now(), &ev);
@@ -37,8 +64,10 @@ static void on_can_receive(void *arg, int err, const char *detail)
     char why[HANDOVER_WHY];
     snprintf(why, sizeof why, "%s", detail);
     /* Only images are missing. They are fetched now, so that a later offer may succeed. */
-    if (err == VI_ENOTFOUND)
-        images_needed(w->d, &w->description, &w->peer, why, sizeof why);
+    bool is_fetching = err == VI_ENOTFOUND &&
+                       images_needed(w->d, &w->description, &w->peer, why, sizeof why) == VI_EAGAIN;
+    if (w->trial)
+        w->trial->result.is_fetching = is_fetching;
     admitted(w, err, why);
 }
 
@@ -92,24 +121,26 @@ static int judge_edit(const struct admission *w, char why[HANDOVER_WHY])
     return VI_EUNSUPPORTED;
 }
 
-void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id *peer,
-                    const struct handover_guest *guest, vi_time offered)
+static uint64_t sectors_of(const struct handover_guest *g)
 {
-    struct handover_event ev = {.kind = HANDOVER_EV_ADMITTED, .id = *id, .err = VI_EREFUSED};
-    struct admission *w = calloc(1, sizeof *w);
+    uint64_t sectors = 0;
+
+    for (unsigned i = 0; i < g->n_disks; i++)
+        sectors += g->disks[i].sectors;
+    return sectors;
+}
+
+/* Frees w, now or later. */
+static void judge(struct admission *w, const struct handover_guest *guest, vi_time offered)
+{
+    struct daemon *d = w->d;
+    const struct vi_id *peer = &w->peer;
     char why[HANDOVER_WHY] = "";
     int err;
-    if (w) {
-        w->d = d;
-        w->id = *id;
-        w->peer = *peer;
-        w->off = guest->off != HANDOVER_LIVE;
-    }
-    if (!w || hv_description_decode(&w->description, guest->description, guest->description_len) ||
+
+    if (hv_description_decode(&w->description, guest->description, guest->description_len) ||
         !vi_id_equal(&w->description.uuid, &guest->uuid)) {
-        free(w);
-        ev.why = "the guest's description can't be read";
-        (void)handovers_step(d->handovers, daemon_now(), &ev);
+        admitted(w, VI_EREFUSED, "the guest's description can't be read");
         return;
     }
     if (!net_is_member(d, peer) || !guest_is_hosts_own(guest->options))
@@ -119,7 +150,10 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
         err = envs_check_exposure(d, &w->description, EXPOSES_LAN, why, sizeof why);
     if (!err)
         err = d->streams->hooks->admit(d, guest, peer, offered, &w->description, why);
-    if (err == HANDOVER_LOOKS)
+    if (!err && w->trial) /* at once, so that the next guest's trial counts it */
+        d->streams->hooks->keeps_space(d, &guest->uuid, sectors_of(guest));
+
+    if (err == HANDOVER_LOOKS && !w->trial)
         look_again_soon(w);
     else if (err)
         admitted(w, err, why);
@@ -127,6 +161,64 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
         ask_hypervisor(w);
     else if (handover_disk_admit(d, peer, guest, on_disks_admitted, w))
         admitted(w, VI_EUNSUPPORTED, "disk management is not available on this host");
+}
+
+void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id *peer,
+                    const struct handover_guest *guest, vi_time offered)
+{
+    struct handover_event failed = {
+        .kind = HANDOVER_EV_ADMITTED, .id = *id, .err = VI_ENOMEM, .why = "out of memory"};
+    struct admission *w = malloc(sizeof *w);
+    if (!w) {
+        (void)handovers_step(d->handovers, daemon_now(), &failed);
+        return;
+    }
+
+    *w = (struct admission){d, *id, *peer, .off = guest->off != HANDOVER_LIVE};
+    judge(w, guest, offered);
+}
+
+/* Finds or begins it. NULL: there are too many. */
+static struct trial *trial_of(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer)
+{
+    struct trial *all = d->streams->trials, *unused = NULL;
+
+    for (struct trial *t = all; t < all + HANDOVERS_MAX; t++) {
+        if (t->state != TRIAL_RUNS && daemon_now() - t->asked > TRIAL_KEPT)
+            t->state = TRIAL_FREE;
+        if (t->state == TRIAL_FREE)
+            unused = t;
+        else if (vi_id_equal(&t->guest, guest) && vi_id_equal(&t->peer, peer))
+            return t;
+    }
+    if (unused)
+        *unused = (struct trial){TRIAL_DUE, *guest, *peer, .offered = daemon_now()};
+    return unused;
+}
+
+int handover_trial_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                          size_t len, uint8_t *out)
+{
+    struct handover_guest guest;
+    if (handover_guest_decode(&guest, body, len))
+        return VI_EPROTO;
+
+    struct trial *t = host_recovered(d) ? trial_of(d, &guest.uuid, from) : NULL;
+    if (!t)
+        return VI_EAGAIN;
+
+    struct admission *w = t->state == TRIAL_DUE ? malloc(sizeof *w) : NULL;
+    t->asked = daemon_now();
+    if (w) {
+        *w = (struct admission){d, .peer = *from, .trial = t};
+        t->state = TRIAL_RUNS;
+        judge(w, &guest, t->offered);
+    }
+    if (t->state != TRIAL_OVER)
+        return CALL_LATER;
+
+    t->state = TRIAL_FREE;
+    return encode_as(trial_result, &t->result, out, CALL_BODY_MAX);
 }
 
 void handover_admit_turn(struct daemon *d, vi_time now)

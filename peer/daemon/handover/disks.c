@@ -195,7 +195,7 @@ static int judge_offered_disks(struct daemon *d, const struct vi_id *peer,
                                const struct handover_guest *g, struct vi_id bases[HANDOVER_DISKS],
                                char *why, size_t cap)
 {
-    uint64_t sectors = 0, promised = host_disk_room_promised(d, NULL);
+    uint64_t sectors = 0, promised = host_disk_room_promised(d, &g->uuid);
     int err = 0;
     for (unsigned i = 0; !err && i < g->n_disks; i++)
         err = admit_one(d, peer, &g->disks[i], &sectors, &bases[i], why, cap);

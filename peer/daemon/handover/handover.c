@@ -791,6 +791,7 @@ struct handover_streams *handover_streams_new(const struct handover_hooks *hooks
     s->hooks = hooks;
     LIST_INIT(&s->disk_moves);
     LIST_INIT(&s->beginnings);
+    LIST_INIT(&s->tried);
     LIST_INIT(&s->salvages);
     return s;
 }

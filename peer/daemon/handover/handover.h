@@ -12,6 +12,13 @@
 
 enum migration_step { MIGRATION_BEGINS, MIGRATION_LEFT, MIGRATION_CAME };
 
+/* The end of a trial of a migration. */
+struct trial_result {
+    int err;
+    char why[HANDOVER_WHY];
+    bool is_fetching; /* the destination lacks images, and is getting them */
+};
+
 /* Functions that the callers of this folder (policy, provisioning) set: those that decide about a
  * migration, and those that are told how it went. */
 struct handover_hooks {
@@ -40,6 +47,11 @@ struct handover_hooks {
      * has said so already. */
     void (*moved)(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer, int err,
                   const char *why, bool told);
+    /* The same for a trial. */
+    void (*tried)(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
+                  const struct trial_result *result, enum envmove_obstacle obstacle);
+    /* At the destination of a trial: so much is to be kept for the guest's disks. */
+    void (*keeps_space)(struct daemon *d, const struct vi_id *guest, uint64_t sectors);
     /* A running guest begins to leave for that host, has left, or has come from it. */
     void (*progress)(struct daemon *d, enum migration_step step, const struct handover_guest *g,
                      const struct vi_id *peer, struct policy_outlook outlook);
@@ -52,7 +64,9 @@ struct handover_wish {
     bool forced;     /* its disks may lose their properties */
     bool keeps_thin; /* an operator waits for the answer, so even thinness is worth a refusal */
     bool drops_snapshots;
-    bool live; /* it could migrate live when it was chosen; handover_start() sets this */
+    bool is_one_way; /* it may lose its way home, as it may by an order */
+    bool is_trial;   /* both hosts make all their checks, but the guest stays */
+    bool live;       /* it could migrate live when it was chosen; handover_start() sets this */
     bool has_limit;
     vi_time limit; /* of its pause, instead of `max-pause`; 0: none */
 
@@ -105,6 +119,10 @@ int handover_describe(struct daemon *d, const struct vi_id *uuid, const struct h
 int handover_offer_describe(struct daemon *d, const struct vi_id *uuid,
                             const struct hv_description *desc, uint8_t *out, size_t cap,
                             const char **why);
+
+/* admit.c: answers CALL_TRIAL. */
+int handover_trial_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                          size_t len, uint8_t *out);
 
 /* salvage.c */
 /* May the guest's present migration leave behind what its disks can't give? */

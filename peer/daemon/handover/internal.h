@@ -92,6 +92,14 @@ struct conflict {
 };
 #define CONFLICTS HOST_COPIES
 
+/* Another host's question whether a guest would be admitted: admit.c. */
+struct trial {
+    enum { TRIAL_FREE, TRIAL_DUE, TRIAL_RUNS, TRIAL_OVER } state;
+    struct vi_id guest, peer;
+    vi_time offered, asked; /* first and last */
+    struct trial_result result;
+};
+
 LIST_HEAD(disk_move_list, disk_move);
 LIST_HEAD(beginning_list, beginning);
 LIST_HEAD(salvage_list, salvage);
@@ -108,6 +116,8 @@ struct handover_streams {
         char name[HV_NAME_MAX];
     } told;
     struct beginning_list beginnings; /* guests that are described for a migration: start.c */
+    struct beginning_list tried;      /* the same for a trial */
+    struct trial trials[HANDOVERS_MAX];
     struct disk_move_list disk_moves; /* disk_streams.c */
     struct salvage_list salvages;     /* salvage.c */
     struct paces paces;
@@ -170,6 +180,7 @@ void handover_paces_over(struct daemon *d, const struct handover_effect *fx,
                          const struct transit *t);
 
 /* admit.c */
+extern const struct codec trial_result_codec;
 /* May this guest come, which waits since `offered`? The core is told, perhaps later. */
 void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id *peer,
                     const struct handover_guest *guest, vi_time offered);

@@ -1,11 +1,12 @@
 /* Begins a migration: asks the hypervisor for the guest's description and the agent for its disks,
- * and then hands both to the core. */
+ * and then hands both to the core. A trial hands them to the destination instead. */
 #include "peer/daemon/handover/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/fail.h"
 #include "peer/base/phrases.h"
 #include "peer/base/text.h"
@@ -19,6 +20,7 @@
  * are off or locked, and disks with demands or snapshots. */
 #define TAKES_ALL 0x57
 #define HAS_POOL  0x08
+#define TRIES     0x80 /* it answers CALL_TRIAL */
 
 static const char too_many_questions[] =
     "too many questions to other hosts are under way; try again soon";
@@ -31,8 +33,10 @@ struct beginning {
     char reason[POLICY_TEXT];
     struct handover_wish wish;
     enum handover_off off;
-    int unanswered;  /* the error of CALL_OFFERS; 0: the destination has answered */
-    bool lacks_pool; /* so it has said */
+    int unanswered;                 /* the error of CALL_OFFERS; 0: the destination has answered */
+    bool lacks_pool;                /* so it has said */
+    bool tries;                     /* the same */
+    enum envmove_obstacle obstacle; /* what a trial's failure would be due to now */
     bool given_up;   /* it is off the list, and only awaits the answers to its questions */
     uint64_t own_kb; /* 0: as in the list of guests */
     struct hv_description description;
@@ -47,8 +51,23 @@ static void give_up(struct beginning *b, int err, const char *why)
     b->d->streams->hooks->moved(b->d, &b->guest, &b->peer, err, why, false);
 }
 
+static void end_trial(struct beginning *b, const struct trial_result *r)
+{
+    LIST_REMOVE(b, link);
+    b->d->streams->hooks->tried(b->d, &b->guest, &b->peer, r, b->obstacle);
+    free(b);
+}
+
 static void not_begun(struct beginning *b, int err, const char *why)
 {
+    if (b->wish.is_trial) {
+        struct trial_result r = {.err = err};
+
+        vi_text_add(r.why, sizeof r.why, "%s", why);
+        end_trial(b, &r);
+        return;
+    }
+
     if (!b->given_up)
         give_up(b, err, why);
     free(b);
@@ -250,6 +269,36 @@ static int offer_disks(const struct beginning *b, struct handover_guest *g, char
     return err;
 }
 
+static void on_tried(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct beginning *b = arg;
+    const char *host = net_member_name(b->d, &b->peer);
+    struct trial_result said, r;
+
+    if (err || decode_as(trial_result, &said, body, len)) {
+        r = (struct trial_result){.err = VI_ETIMEDOUT};
+        vi_text_add(r.why, sizeof r.why, "%s doesn't answer", host);
+    } else {
+        r = (struct trial_result){said.err, .is_fetching = said.is_fetching};
+        vi_text_add(r.why, sizeof r.why, "%s refuses it: %s", host, said.why);
+    }
+    b->obstacle = ENVMOVE_OF_HOST;
+    end_trial(b, &r);
+}
+
+/* If the destination takes no trials, its checks are left to the migration itself. */
+static void try_at_destination(struct beginning *b, const struct handover_guest *guest)
+{
+    uint8_t question[HANDOVER_RECORD_MAX];
+    int len = b->tries ? handover_guest_encode(guest, question, sizeof question) : VI_EUNSUPPORTED;
+
+    if (len < 0)
+        end_trial(b, &(struct trial_result){0});
+    else if (calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_TRIAL, question, (size_t)len,
+                       on_tried, b))
+        not_begun(b, VI_EFULL, too_many_questions);
+}
+
 static void hand_to_core(struct beginning *b, const struct handover_guest *guest)
 {
     struct handover_event ev = {.kind = HANDOVER_EV_START, .peer = b->peer, .guest = guest};
@@ -263,6 +312,10 @@ static void hand_to_core(struct beginning *b, const struct handover_guest *guest
     }
     if (!hv_description_decode(&offered, guest->description, guest->description_len))
         images_permit_guest(b->d, &b->peer, &offered);
+    if (b->wish.is_trial) {
+        try_at_destination(b, guest);
+        return;
+    }
 
     vi_rng_id(&b->d->rng, &ev.id);
     ev.epoch = host_guest_epoch(b->d, &b->guest);
@@ -352,9 +405,17 @@ static void on_fits(void *arg, const struct places_fit *fit)
     if (fit->err) {
         snprintf(why, sizeof why, "it can't run on %s: %s", net_member_name(b->d, &b->peer),
                  fit->why);
+        b->obstacle = ENVMOVE_OF_CPU;
         not_begun(b, fit->err, why);
         return;
     }
+    if (fit->no_return[0] && !b->wish.ordered && !b->wish.is_one_way) {
+        b->obstacle = ENVMOVE_OF_RETURN;
+        not_begun(b, VI_EUNSUPPORTED, fit->no_return);
+        return;
+    }
+    if (fit->no_return[0])
+        vi_text_add(b->reason, sizeof b->reason, "; %s", fit->no_return);
     if (fit->judged)
         memcpy(b->description.cpu_features, fit->features, sizeof fit->features);
     if (fit->cost[0])
@@ -366,12 +427,18 @@ static void take_offers(struct beginning *b, int err, const uint8_t *body, size_
 {
     b->unanswered = err;
     b->lacks_pool = !err && !(len && body[0] & HAS_POOL);
+    b->tries = !err && len && body[0] & TRIES;
 }
 
 /* Silence or a refusal doesn't end the migration, because its offer is repeated for a while. */
 static void on_offers(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct beginning *b = arg;
+
+    if (err && b->wish.is_trial) {
+        on_tried(b, err, NULL, 0);
+        return;
+    }
 
     take_offers(b, err, body, len);
     err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
@@ -564,7 +631,8 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     b->wish = *wish;
     b->wish.live = !g->pauses;
     snprintf(b->reason, sizeof b->reason, "%s", reason);
-    LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
+    b->obstacle = ENVMOVE_OF_GUEST;
+    LIST_INSERT_HEAD(wish->is_trial ? &d->streams->tried : &d->streams->beginnings, b, link);
     err = host_hypervisor(d)->ops->describe(host_hypervisor(d), g->domid, guest, on_described, b);
     if (err) {
         snprintf(why, cap, "this host's hypervisor can't be reached");
@@ -578,7 +646,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 
 int handover_offers_answer(const struct daemon *d, uint8_t *out)
 {
-    out[0] = TAKES_ALL | (d->cfg.disk_pool[0] ? HAS_POOL : 0);
+    out[0] = TAKES_ALL | TRIES | (d->cfg.disk_pool[0] ? HAS_POOL : 0);
     return 1;
 }
 

@@ -61,6 +61,8 @@ enum call_method {
     CALL_WHOSE = 36,       /* which of these guests have you? (places/whose.h) */
     CALL_OFFERS = 37,      /* which disks do you take? (handover/start.c) */
     CALL_GUEST_FILE = 38,  /* this guest's own file, by pages (guests/file_wire.h) */
+    CALL_TRIAL = 39,       /* would you admit this guest, which has a lease? (handover/admit.c) */
+    CALL_LENDING = 41,     /* how much of a domain's limits is used? (envmove/lending.c) */
     CALL_USAGE = 45,       /* what have environments used, by pages? (usage/wire.h) */
     CALL_RECIPE = 48,      /* what is this protected guest started from? (protect/recipe.h) */
     CALL_HOME = 49,        /* where does this disk want to be? (protect/prepare.c) */

@@ -31,6 +31,7 @@ unsigned senders_of_call(unsigned method)
 
     /* Another domain gets only its own guests: federation/visitors.c has the table. */
     case CALL_GAIN:
+    case CALL_LENDING:
     case CALL_RECOVERY:
     case CALL_USAGE:
     case CALL_ROSTER: return SENDER_MEMBER | SENDER_FEDERATED;
@@ -47,10 +48,12 @@ unsigned senders_of_call(unsigned method)
     case CALL_REPLICA: return SENDER_MEMBER | SENDER_HOME | SENDER_READER;
 
     /* Also of a domain that may bring nothing but our own guests, which come home. */
+    case CALL_TRIAL:
     case CALL_OFFERS: return SENDER_MEMBER | SENDER_PARTNER;
 
-    case CALL_LOAD:
-    case CALL_CPU: return SENDER_MEMBER | SENDER_BRINGER;
+    case CALL_CPU: return SENDER_MEMBER | SENDER_PARTNER | SENDER_HOME;
+
+    case CALL_LOAD: return SENDER_MEMBER | SENDER_BRINGER;
 
     case CALL_DECLARE:
     case CALL_ECHO:

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/text.h"
 
 #define LOOK_EVERY  (5 * VI_SEC)
@@ -147,6 +147,25 @@ static bool slower_there(const struct hv_host *here, const struct hv_guest *g, u
            !hv_tsc_is_slow(&here->tsc, g->tsc_khz, is_pv);
 }
 
+/* A guest keeps its CPU features, but takes on the version of each Xen that it runs on. So abroad
+ * it only gets a Xen from which it could come back to this host. */
+static bool strands(struct daemon *d, const struct hv_guest *g, const struct vi_id *host,
+                    const struct hv_offer *there, char *why, size_t cap)
+{
+    const struct env *e = envs_of_guest(d, g);
+    uint32_t here = host_machine(d)->offer.most.xen;
+    struct cert c;
+    if (!e || !there || !here || there->most.xen <= here)
+        return false;
+
+    bool will_be_abroad = net_foreign(d, host, &c) ? strcmp(c.domain, e->def.home) != 0 : g->visits;
+    if (!will_be_abroad)
+        return false;
+    return vi_fail(true, why, cap, "it couldn't return from Xen %u.%u on %s to %u.%u",
+                   there->most.xen >> 8, there->most.xen & 255, net_member_name(d, host), here >> 8,
+                   here & 255);
+}
+
 void places_refused(struct daemon *d, const struct vi_id *guest, const struct vi_id *host,
                     const char *why)
 {
@@ -182,7 +201,8 @@ const char *places_unsuited(void *arg, const struct vi_id *guest, const struct v
         return NULL;
     if (refusal_of(d->places, guest, host))
         return refusal_of(d->places, guest, host);
-    if (!suits(&g->cpu, &o, d->places->why, sizeof d->places->why))
+    if (!suits(&g->cpu, &o, d->places->why, sizeof d->places->why) ||
+        strands(d, g, host, o.offer, d->places->why, sizeof d->places->why))
         return d->places->why;
     *slow_clock = slower_there(host_machine(d), g, o.tsc);
     return NULL;
@@ -193,6 +213,36 @@ bool places_suits_new(struct daemon *d, const struct vi_id *from, const struct v
 {
     struct other a = look_at(d, from), b = look_at(d, to);
     return !a.offer || suits(&a.offer->fresh, &b, why, cap);
+}
+
+/* ---- nodes that are made abroad ---- */
+
+static bool any_member_suits(struct daemon *d, const struct hv_cpu *node, char *why, size_t cap)
+{
+    struct gossip_summary s;
+    struct policy_load l;
+
+    for (size_t pos = 0; gossip_summary_next(d->gossip, daemon_now(), &pos, &s);)
+        if (!policy_summary_decode(&l, s.bytes, s.len) && known(d, l.cpu) &&
+            hv_cpu_suits(node, &known(d, l.cpu)->most, why, cap))
+            return true;
+    return own(d) && hv_cpu_suits(node, &own(d)->offer.most, why, cap);
+}
+
+int places_way_back(struct daemon *d, const struct vi_id *host, uint64_t cpu, char *why, size_t cap)
+{
+    const struct hv_offer *there = known(d, cpu);
+    struct places *p = d->places;
+    char reason[POLICY_REASON] = "";
+
+    if (cpu && !there && !p->asks_offer)
+        p->asks_offer =
+            !calls_ask(d->calls, daemon_now(), host, CALL_CPU, (const uint8_t *)"", 0, on_offer, d);
+    if (!there)
+        return cpu ? VI_EAGAIN : 0;
+    if (any_member_suits(d, &there->fresh, reason, sizeof reason) || !reason[0])
+        return 0;
+    return vi_fail(VI_EUNSUPPORTED, why, cap, "they couldn't migrate home, since %s", reason);
 }
 
 /* ---- before a guest is offered ---- */
@@ -217,6 +267,7 @@ static void judge(struct fitting *f, const struct hv_guest *g, const uint8_t *bo
         fit->err = VI_EUNSUPPORTED;
         return;
     }
+    (void)strands(f->d, g, &f->host, &offer, fit->no_return, sizeof fit->no_return);
     if (slower_there(host_machine(f->d), g, o.tsc))
         snprintf(
             fit->cost, sizeof fit->cost,

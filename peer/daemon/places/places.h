@@ -138,11 +138,18 @@ const char *places_unsuited(void *arg, const struct vi_id *guest, const struct v
 bool places_suits_new(struct daemon *d, const struct vi_id *from, const struct vi_id *to, char *why,
                       size_t cap);
 
+/* Could a node that is made on a host of another domain migrate to a host of this one? `cpu` is
+ * that host's digest. Returns 0, VI_EUNSUPPORTED with why, or VI_EAGAIN while that host is asked.
+ */
+int places_way_back(struct daemon *d, const struct vi_id *host, uint64_t cpu, char *why,
+                    size_t cap);
+
 /* What a destination says before a guest is offered to it. */
 struct places_fit {
     int err; /* 0, or VI_EUNSUPPORTED: the guest can't run there, see why */
     char why[POLICY_REASON];
-    char cost[POLICY_REASON]; /* what will be worse for the guest there; "": nothing */
+    char cost[POLICY_REASON];      /* what will be worse for the guest there; "": nothing */
+    char no_return[POLICY_REASON]; /* why it would lose its way home there; "": it wouldn't */
     /* Its CPU features were compared. `features` must be cpu_features in its description then. */
     bool judged;
     uint8_t features[HV_OFFER_HASH];

@@ -75,7 +75,7 @@ static bool foreign_may(struct daemon *d, const struct handover_guest *g, const 
     for (unsigned i = 0; i < g->n_disks; i++)
         sectors += g->disks[i].sectors;
     return !strcmp(e->def.home, d->me.cert.domain) ||
-           quotas_disks_fit(d, e->def.home, sectors, why, HANDOVER_WHY);
+           quotas_disks_fit(d, e->def.home, &g->uuid, sectors, why, HANDOVER_WHY);
 }
 
 _Static_assert(HV_GUESTS_MAX == 1024, "against_off() names it");

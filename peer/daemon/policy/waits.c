@@ -5,7 +5,12 @@
 #include <inttypes.h>
 
 #include "peer/base/assert.h"
+#include "peer/base/text.h"
+#include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/ethernet/ethernet.h"
+
+#define VISITORS_TEXT 200
+#define COMPUTES_PCT  2 /* of a CPU */
 
 static struct waiting_guest *find_waiting_guest(struct daemon *d, const struct vi_id *uuid)
 {
@@ -110,6 +115,29 @@ static void write_bandwidth(struct daemon *d, struct vi_writer *w, const struct 
     put_uint(w, "host_limit_mib_s", (uint64_t)d->cfg.overlay_bandwidth);
 }
 
+/* A visitor is told who lends to it, and another guest which visitors compute beside it. */
+static void write_lending(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
+{
+    char names[VISITORS_TEXT] = "";
+    struct policy_view v;
+    double pct = 0;
+
+    if (host_guest_home(d, &g->uuid)) {
+        put_text(w, "lender", d->me.cert.domain);
+        put_uint(w, "lender_limit_pct", quotas_capping_pct(d, g));
+        return;
+    }
+    for (const struct hv_guest *o = host_first(d); o; o = host_next(d, o))
+        if (host_guest_home(d, &o->uuid) && policy_view(d->policy, daemon_now(), &o->uuid, &v) &&
+            v.measured && v.used_pct >= COMPUTES_PCT) {
+            vi_text_item(names, sizeof names, ", ", "%s@%s", o->name, host_guest_home(d, &o->uuid));
+            pct += v.used_pct;
+        }
+    put_text_if_any(w, "visitors", names);
+    if (names[0])
+        put_number(w, "visitors_pct", pct);
+}
+
 void policy_write_conditions(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
 {
     const struct env *e = envs_of_guest(d, g);
@@ -123,6 +151,7 @@ void policy_write_conditions(struct daemon *d, struct vi_writer *w, const struct
     put_flag(w, "alone", gossip_alive(d->gossip) == 1);
     if (e)
         write_bandwidth(d, w, e);
+    write_lending(d, w, g);
     put_text_if_any(w, "datapath", ethernet_bottleneck(d));
     put_text_if_any(w, "datapath_remedy", ethernet_bottleneck_remedy(d));
     if (policy_stranded(d->policy, &g->uuid, &stranded)) {

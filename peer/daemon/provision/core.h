@@ -180,6 +180,7 @@ struct provision_host {
     struct vi_id id;
     struct place_host is;
     bool receives; /* it has the environment's only replicas, so it comes last */
+    uint64_t cpu;  /* as in struct policy_load */
 };
 
 /* Another domain that might, by its summary. */

@@ -34,6 +34,7 @@ struct host_search {
         SEARCH_FETCHES, /* the images, since another domain gets them only from this host */
         SEARCH_INVITES, /* that domain's hosts, until they are known here */
         SEARCH_ASKS,    /* for their loads */
+        SEARCH_JUDGES,  /* whether nodes could return from them */
         SEARCH_OVER
     } stage;
     char domain[PROVISION_DOMAIN];

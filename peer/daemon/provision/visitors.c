@@ -117,14 +117,17 @@ static int invite(struct daemon *d, struct env *e, const struct provision_questi
     if (hv_description_decode(&node, q->description, q->len))
         return vi_fail(VI_EINVAL, a->why, sizeof a->why, "the nodes' description can't be read");
 
-    const struct env_ordered all = {q->number, q->number * node.vcpus, q->number * node.target_kb};
-    int err = quotas_could_make(d, e, &all, a->why, sizeof a->why);
-    if (err)
-        return err;
-
     unsigned n = planned_hosts(d, e, hosts);
+    uint64_t free_kb = n ? UINT64_MAX : 0; /* the queue has kept their memory */
     if (n == 0 && (n = best_hosts(d, &node, q->number, hosts)) == 0)
         return vi_fail(VI_EFULL, a->why, sizeof a->why, "its hosts lack the memory");
+
+    const struct env_ordered all = {q->number, q->number * node.vcpus, q->number * node.target_kb};
+    for (unsigned i = 0; i < n; i++)
+        free_kb += hosts[i].is.free_kb;
+    int err = quotas_reserve(d, &q->job, e, &all, free_kb, a->why, sizeof a->why);
+    if (err)
+        return err;
 
     pass_on(d, hosts, n, e);
     a->state = GUEST_LEASED;
@@ -159,7 +162,7 @@ static int judge_lease(struct daemon *d, struct env *e, const struct provision_q
 
     for (unsigned i = 0; i < GUEST_DISKS; i++)
         sectors += q->disks.sectors[i];
-    if (!quotas_disks_fit(d, e->def.home, sectors, why, PROVISION_WHY))
+    if (!quotas_disks_fit(d, e->def.home, &q->guest, sectors, why, PROVISION_WHY))
         return VI_EFULL;
 
     take_part(d, e);

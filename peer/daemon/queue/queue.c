@@ -48,12 +48,12 @@ static struct turns_config configured(struct daemon *d)
     struct envmove_config moves;
 
     envmove_settings(d, &moves);
-    return (struct turns_config){
-        .self = d->me.id,
-        .policy = d->policy,
-        .period = d->cfg.evaluation_period * VI_SEC,
-        .abroad_kb_s = moves.bandwidth_kbps,
-        .hooks = {moves.hooks, terms, queue_list_guests, next_peer, may_wish, leads_move}};
+    return (struct turns_config){.self = d->me.id,
+                                 .policy = d->policy,
+                                 .period = d->cfg.evaluation_period * VI_SEC,
+                                 .abroad_kb_s = moves.bandwidth_kbps,
+                                 .hooks = {moves.hooks, terms, queue_list_guests, next_peer,
+                                           may_wish, leads_move, envmove_avoids}};
 }
 
 /* ---- life ---- */

@@ -124,6 +124,8 @@ static bool rewrite(struct remote_question *q, struct vi_reader map, const struc
     put_id(&w, rule->subject, subject);
     if (rule->scope == VISIT_DISK)
         put_uint(&w, "unused", 1);
+    if (!strcmp(rule->method, "explain")) /* decisions name this domain's guests and hosts */
+        put_uint(&w, "brief", 1);
 
     for (uint32_t n = vi_read_map(&map, PARAMS_MOST); n && !map.err; n--) {
         char key[REMOTE_METHOD] = "";

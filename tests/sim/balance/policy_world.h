@@ -43,6 +43,8 @@ struct pw_domain {
     uint64_t kb;           /* for guests, of each host */
     unsigned slow;         /* so many of its last hosts compute at `slow_speed` */
     double slow_speed;
+    unsigned features, xen; /* of its hosts; a guest migrates only to as much, or more */
+    unsigned lends;         /* guests that it takes of each other domain; 0: any number */
 };
 
 struct pw_stage {
@@ -147,6 +149,7 @@ struct pw_env_state {
     enum pw_state state;
     unsigned first; /* guest; they are numbered one after another */
     unsigned stage, next_use, moves;
+    unsigned refusals; /* by other domains, to make it */
     uint64_t used_kb;  /* of each guest */
     double done, rate; /* in this stage, CPU seconds of each guest; per second */
     vi_time created, ended, settled, stage_ends;
@@ -214,6 +217,7 @@ struct pw_world {
     unsigned *moving; /* guests whose stream is under way */
     unsigned *work;   /* room for the rates' arithmetic: hosts, then environments */
     double sent_kb;
+    unsigned unfit; /* migrations that were refused for `features` or `xen` */
 };
 
 /* s is borrowed. */

@@ -75,8 +75,49 @@ static bool is_in_order(const struct pr_case *c, const struct pw_world *w)
     return !strcmp(theirs, ours);
 }
 
+/* The longest time for which the environment was in two domains while none of its guests migrated.
+ */
+static double split_s(const struct pw_world *w, unsigned env)
+{
+    unsigned migrating = 0, first = PW_NOWHERE, guests = w->s->env[env].guests, left = 0;
+    vi_time since = VI_NEVER, longest = 0;
+
+    for (const struct pw_note *n = w->note; n < w->note + w->n_notes; n++) {
+        if (n->env != env)
+            continue;
+        if (since != VI_NEVER && n->at - since > longest)
+            longest = n->at - since;
+
+        migrating += n->kind == PW_LEAVES;
+        migrating -= n->kind == PW_ARRIVES || n->kind == PW_STAYS;
+        if (n->kind == PW_ARRIVES && w->host[n->from].domain != w->host[n->to].domain) {
+            first = left ? first : w->host[n->from].domain;
+            left += w->host[n->from].domain == first;
+            left = (left - (w->host[n->to].domain == first)) % guests;
+        }
+        since = !left || migrating || n->kind == PW_FINISHED ? VI_NEVER : sooner(since, n->at);
+    }
+    return in_seconds(longest);
+}
+
+/* The domain in which its first guest was last. */
+static const struct pw_domain *last_domain(const struct pw_world *w, unsigned env)
+{
+    unsigned domain = w->s->env[env].domain;
+
+    for (const struct pw_stay *x = w->stay; x < w->stay + w->n_stays; x++)
+        domain = x->guest == w->env[env].first ? w->host[x->host].domain : domain;
+    return &w->s->domain[domain];
+}
+
 /* What is of interest where. */
-enum { WHERE_ENDS = 1, WHERE_ORDERED = 2, WHERE_GOES_ON = 4, EVERYWHERE = 7 };
+enum {
+    WHERE_ENDS = 1,
+    WHERE_ORDERED = 2,
+    WHERE_GOES_ON = 4,
+    EVERYWHERE = 7,
+    WHERE_SITES_DIFFER = 8
+};
 
 static unsigned kind_of(const struct pr_case *c)
 {
@@ -88,6 +129,14 @@ static unsigned kind_of(const struct pr_case *c)
     return WHERE_ENDS;
 }
 
+static bool sites_differ(const struct pw_scenario *s)
+{
+    for (const struct pw_domain *d = s->domain; d < s->domain + s->n_domains; d++)
+        if (d->features || d->xen)
+            return true;
+    return false;
+}
+
 /* Those from REDUCTION on are told of each environment. */
 enum figure {
     AVERAGE,
@@ -95,13 +144,17 @@ enum figure {
     MIGRATIONS,
     ORDER,
     SENT,
+    UNFIT,
     REDUCTION,
     EXECUTION,
     OVERHEAD,
     MOVES,
     DIED,
     CREATED,
-    MEMORY
+    MEMORY,
+    SPLIT,
+    ABROAD,
+    STRANDED
 };
 
 static const struct {
@@ -113,6 +166,10 @@ static const struct {
     [MIGRATIONS] = {"migrations", "guests", EVERYWHERE},
     [ORDER] = {"order_as_reference", "0/1", EVERYWHERE},
     [SENT] = {"sent_mib", "MiB", EVERYWHERE},
+    [UNFIT] = {"unfit_migrations", "guests", WHERE_SITES_DIFFER},
+    [SPLIT] = {"split_s", "s", WHERE_SITES_DIFFER},
+    [ABROAD] = {"abroad", "0/1", WHERE_SITES_DIFFER},
+    [STRANDED] = {"stranded", "0/1", WHERE_SITES_DIFFER},
     [REDUCTION] = {"reduction_pct", "%", WHERE_ENDS},
     [EXECUTION] = {"execution_s", "s", WHERE_ENDS | WHERE_ORDERED},
     [OVERHEAD] = {"overhead_s", "s", WHERE_ORDERED},
@@ -133,6 +190,10 @@ static double value_of(const struct pr_case *c, const struct pw_world *w, enum f
     case REDUCTION: return less(pw_execution_s(still(c), e), pw_execution_s(w, e));
     case EXECUTION: return pw_execution_s(w, e);
     case OVERHEAD: return pw_execution_s(w, e) - pw_execution_s(still(c), e);
+    case UNFIT: return w->unfit;
+    case SPLIT: return split_s(w, e);
+    case ABROAD: return last_domain(w, e) != &w->s->domain[w->s->env[e].domain];
+    case STRANDED: return last_domain(w, e)->xen > w->s->domain[w->s->env[e].domain].xen;
     case MOVES: return w->env[e].moves;
     case DIED: return w->env[e].state == PW_DIED;
     case CREATED: return created_after_s(w, e);
@@ -162,7 +223,7 @@ static void sum_up(const struct pr_case *c, enum pw_system system, unsigned f, u
 
 bool pr_metric(const struct pr_case *c, enum pw_system system, unsigned k, struct pr_metric *out)
 {
-    unsigned kind = kind_of(c);
+    unsigned kind = kind_of(c) | (sites_differ(&c->s) ? WHERE_SITES_DIFFER : 0);
 
     if (!c->n[system])
         return false;

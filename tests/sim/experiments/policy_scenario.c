@@ -111,6 +111,12 @@ static void kw_domain(struct words *w, struct pw_scenario *s)
             d.slow = words_whole(w, 1, d.hosts, "a number of its hosts");
             d.slow_speed = words_share(w);
             words_check(w, d.slow_speed >= 0.01, "a speed of at least 1%");
+        } else if (words_take(w, "features")) {
+            d.features = words_whole(w, 0, 9, "a level from 0 to 9");
+        } else if (words_take(w, "xen")) {
+            d.xen = words_whole(w, 0, 9, "a level from 0 to 9");
+        } else if (words_take(w, "lends")) {
+            d.lends = words_whole(w, 1, 1000, "1 to 1000 guests");
         } else if (words_take(w, "cores")) {
             d.cores = words_whole(w, 1, d.cpus, "at most as many cores as CPUs");
         } else if (words_either(w, "memory", "cpus")) {

@@ -79,6 +79,8 @@ struct site_hooks {
     /* Sees each effect first. True: it has carried it out. */
     bool (*handover_effect)(struct simhost *h, const struct handover_effect *fx);
     void (*move_effect)(struct simhost *h, const struct envmove_effect *fx);
+    /* Completes the answer to an ENVMOVE_FX_TRY, which passes otherwise. */
+    void (*trial)(struct simhost *h, const struct envmove_effect *fx, struct envmove_event *answer);
     /* Required. May this guest come? Returns the error, and may add to the answer. */
     int (*admit)(struct simhost *h, const struct handover_view *v, struct handover_event *answer,
                  char why[HANDOVER_WHY]);

@@ -173,6 +173,7 @@ static void for_handover(struct simhost *h, const struct handover_effect *fx)
 static void for_move(struct simhost *h, const struct envmove_effect *fx)
 {
     struct envmove_event failed = {.kind = ENVMOVE_EV_MOVED, .guest = fx->guest, .peer = fx->peer};
+    struct envmove_event tried = {.kind = ENVMOVE_EV_TRIED, .guest = fx->guest, .peer = fx->peer};
 
     if (h->site->cfg.hooks.move_effect)
         h->site->cfg.hooks.move_effect(h, fx);
@@ -183,6 +184,11 @@ static void for_move(struct simhost *h, const struct envmove_effect *fx)
     case ENVMOVE_FX_KEEP:
         if (site_now(h->site) >= h->disk_fails_until)
             records_put(&h->records, RECORD_WHEREABOUTS, &fx->id, fx->data, fx->len);
+        break;
+    case ENVMOVE_FX_TRY:
+        if (h->site->cfg.hooks.trial)
+            h->site->cfg.hooks.trial(h, fx, &tried);
+        (void)envmoves_step(h->moves, simhost_now(h), &tried);
         break;
     case ENVMOVE_FX_MOVE:
         failed.err = simhost_migrate(h, &fx->guest, &fx->peer);

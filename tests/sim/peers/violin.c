@@ -404,6 +404,7 @@ struct violin *violin_new(const struct violin_config *cfg, struct pw_world *pw)
                                .hooks = {.pump = pump,
                                          .handover_effect = vn_handover_effect,
                                          .move_effect = vn_moves_effect,
+                                         .trial = vn_moves_trial,
                                          .admit = vn_handover_admit,
                                          .operate = vn_hv_operate,
                                          .describe = vn_handover_describe,

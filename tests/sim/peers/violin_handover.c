@@ -29,8 +29,13 @@ int vn_handover_admit(struct simhost *sim, const struct handover_view *v,
     double pct;
     unsigned from = vn_host_of(h->v, &v->peer), n = handover_promised(h->sim->handovers, &kb, &pct);
     bool leased;
+    unsigned env = vn_env_of(h->v, &v->guest->env);
 
     (void)answer;
+    if (from != PW_NOWHERE && !vn_can_run(h->v, env, h->v->pw->host[from].domain, h->m.domain)) {
+        h->v->pw->unfit++;
+        return VI_EUNSUPPORTED;
+    }
     policy_promised(h->policy, vn_now(h), &v->peer, &kb, &pct);
     needs.crowds = policy_may_crowd(h->policy, vn_now(h), &v->peer) ||
                    (h->turns && turns_here(h->turns, &v->guest->env).awaits_nodes);

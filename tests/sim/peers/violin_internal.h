@@ -142,6 +142,13 @@ bool vn_turns_pump(struct vn_host *h); /* did it do anything? */
 
 void vn_moves_configure(struct simhost *sim, struct envmove_config *c);
 void vn_moves_effect(struct simhost *sim, const struct envmove_effect *fx);
+void vn_moves_trial(struct simhost *sim, const struct envmove_effect *fx,
+                    struct envmove_event *answer);
+/* Can a guest of that environment migrate between these domains? */
+bool vn_can_run(const struct violin *v, unsigned env, unsigned from, unsigned to);
+unsigned vn_lends(const struct violin *v, unsigned domain); /* guests, to each other domain */
+/* Another domain has refused to make the job whose turn had come. */
+void vn_turns_refused(struct violin *v, unsigned env);
 void vn_moves_evaluated(struct vn_host *h);
 int vn_moves_order(struct vn_host *h, unsigned env, unsigned domain);
 

@@ -39,6 +39,11 @@ static bool representative(void *arg, const struct vi_id *domain, struct vi_id *
     return true;
 }
 
+unsigned vn_lends(const struct violin *v, unsigned domain)
+{
+    return v->pw->s->domain[domain].lends ? v->pw->s->domain[domain].lends : 1000;
+}
+
 static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
 {
     struct vn_host *h = vn_of(arg);
@@ -51,7 +56,8 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
     out->at_home = h->v->pw->s->env[e].domain == h->m.domain;
     out->allowed = true;
     out->only_here = h->v->pw->env[e].state == PW_ENDED; /* its hosts have ceased to take part */
-    out->limits = (struct envmove_limits){.guests = 1000, .kb = UINT64_C(1) << 40, .pct = 1e6};
+    out->limits = (struct envmove_limits){
+        .guests = vn_lends(h->v, h->m.domain), .kb = UINT64_C(1) << 40, .pct = 1e6};
     return true;
 }
 
@@ -137,7 +143,10 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
 
 static bool load_of(void *arg, const struct vi_id *host, struct policy_load *out)
 {
-    return vn_policy_load_of(vn_of(arg), host, out);
+    bool is_known = vn_policy_load_of(vn_of(arg), host, out);
+
+    out->cpu = 1 + vn_of(arg)->m.domain; /* all hosts of a domain offer guests the same */
+    return is_known;
 }
 
 /* ---- this host ---- */
@@ -231,6 +240,28 @@ void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
 }
 
 /* ---- effects and events ---- */
+
+/* A guest is taken to see the features of its home, wherever it was made. */
+bool vn_can_run(const struct violin *v, unsigned env, unsigned from, unsigned to)
+{
+    const struct pw_domain *d = v->pw->s->domain, *home = &d[v->pw->s->env[env].domain];
+
+    return from == to || (d[to].features >= home->features && d[to].xen >= d[from].xen);
+}
+
+void vn_moves_trial(struct simhost *sim, const struct envmove_effect *fx,
+                    struct envmove_event *answer)
+{
+    const struct vn_host *h = vn_of(sim);
+    const struct pw_scenario *s = h->v->pw->s;
+    unsigned e = vn_env_of(h->v, &fx->env), to = h->v->pw->host[vn_host_of(h->v, &fx->peer)].domain;
+    bool runs = vn_can_run(h->v, e, h->m.domain, to);
+    bool returns = to == s->env[e].domain || s->domain[to].xen <= s->domain[h->m.domain].xen;
+
+    answer->err = runs && (returns || fx->ordered) ? 0 : VI_EUNSUPPORTED;
+    answer->obstacle = runs ? ENVMOVE_OF_RETURN : ENVMOVE_OF_CPU;
+    answer->why = runs ? "it couldn't return" : "it can't run there";
+}
 
 void vn_moves_effect(struct simhost *sim, const struct envmove_effect *fx)
 {

@@ -35,6 +35,19 @@ static const struct place_site *site_of(struct violin *v, unsigned domain, struc
     return out;
 }
 
+/* As search.c and quota.c judge it: the nodes can return, and are within the limit. */
+static bool may_be_made_in(const struct violin *v, const struct pw_env *e, unsigned domain)
+{
+    const struct pw_world *w = v->pw;
+    const struct pw_domain *d = &w->s->domain[domain];
+    unsigned guests = e->guests;
+
+    for (const struct pw_host *h = w->host + d->first; h < w->host + d->first + d->hosts; h++)
+        for (unsigned i = 0; i < h->n; i++)
+            guests += w->s->env[w->guest[h->guest[i]].env].domain == e->domain;
+    return d->xen <= w->s->domain[e->domain].xen && guests <= vn_lends(v, domain);
+}
+
 /* The views tell which domain's hosts are looked at. If these disappoint, the next one's are. */
 static unsigned domain_for(struct violin *v, const struct pw_env *e, const struct place_guest *g)
 {
@@ -45,7 +58,7 @@ static unsigned domain_for(struct violin *v, const struct pw_env *e, const struc
     unsigned n = v->pw->s->n_domains, best;
 
     for (unsigned d = 0; e->anywhere && d < n; d++)
-        if (d != e->domain && view[d].heard)
+        if (d != e->domain && view[d].heard && may_be_made_in(v, e, d))
             others[d] =
                 (struct place_domain){view[d].free_kb, view[d].capacity_pct, view[d].claimed_pct};
     while ((best = place_domain(g, e->guests, home, others, n)) < n &&
@@ -98,8 +111,13 @@ static bool place_in_turn(struct violin *v, unsigned env, unsigned host[PW_GUEST
     if (vn_turns_place(v, env, host) != e->guests)
         return false;
 
-    if (v->pw->host[host[0]].domain != e->domain)
-        note_abroad(v, env, v->pw->host[host[0]].domain);
+    unsigned domain = v->pw->host[host[0]].domain;
+    if (domain != e->domain && !may_be_made_in(v, e, domain)) {
+        vn_turns_refused(v, env);
+        return false;
+    }
+    if (domain != e->domain)
+        note_abroad(v, env, domain);
     return true;
 }
 

@@ -69,6 +69,11 @@ static bool leads_move(void *arg, const struct vi_id *env)
     return envmove_lead_busy(vn_of(arg)->sim->moves, env);
 }
 
+static bool avoids(void *arg, const struct vi_id *env, const struct vi_id *host)
+{
+    return envmove_barred(vn_of(arg)->sim->moves, vn_now(vn_of(arg)), env, NULL, host);
+}
+
 /* No link's speed is known in advance. */
 void vn_turns_open(struct vn_host *h)
 {
@@ -81,7 +86,8 @@ void vn_turns_open(struct vn_host *h)
                              .abroad_kb_s = moves.bandwidth_kbps};
 
     vn_moves_configure(h->sim, &moves);
-    c.hooks = (struct turns_hooks){moves.hooks, terms, guests, next_peer, may_wish, leads_move};
+    c.hooks =
+        (struct turns_hooks){moves.hooks, terms, guests, next_peer, may_wish, leads_move, avoids};
     h->turns = must_have(turns_new(&c));
 }
 
@@ -97,9 +103,14 @@ static struct vn_host *ordered_at(struct violin *v, unsigned env)
 static void wish(struct vn_host *h, unsigned env, enum turn_wish_kind kind)
 {
     const struct pw_env *e = &h->v->pw->s->env[env];
+    const unsigned refusals = h->v->pw->env[env].refusals;
     const struct turn_request r = {kind,
+                                   .attempt = refusals,
+                                   .was_refused = refusals > 0,
                                    .waited_s = (uint32_t)((h->v->pw->now - e->start) / VI_SEC),
-                                   .nodes = e->guests, .vcpus = e->vcpus, .kb = e->kb};
+                                   .nodes = e->guests,
+                                   .vcpus = e->vcpus,
+                                   .kb = e->kb};
 
     turns_step(h->turns, vn_now(h),
                &(struct turns_event){TURNS_EV_WISH, .env = h->v->env_id[env], .request = &r});
@@ -118,6 +129,12 @@ void vn_turns_order(struct violin *v, unsigned env, bool is_made)
             REMOVE(h->waiting, h->n_waiting, &h->waiting[i]);
     wish(h, env, is_made ? TURN_WISH_NONE : TURN_WISH_MAKE);
     simhost_settle(h->sim);
+}
+
+void vn_turns_refused(struct violin *v, unsigned env)
+{
+    v->pw->env[env].refusals++;
+    wish(ordered_at(v, env), env, TURN_WISH_MAKE);
 }
 
 bool vn_takes_turns(const struct violin *v, unsigned env)

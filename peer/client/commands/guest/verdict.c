@@ -162,6 +162,24 @@ static void judge_cgroups(const struct verdict_facts *f, struct guest_verdict *v
 
 /* ---- CPU, disk and network ---- */
 
+/* Either domain may be reading this, so each is told its own command. */
+static void blame_lender(const struct verdict_facts *f, bool at_limit, struct verdict_finding *x)
+{
+    const struct verdict_lending *l = &f->lending;
+
+    SAY(x->text, "it is a visitor in %s, and gets %.0f %% of a CPU. ", l->lender, f->cpu.used_pct);
+    if (at_limit)
+        SAY(x->text, "%s allows all guests of %s %g CPU(s).", l->lender, l->home,
+            l->limit_pct / 100);
+    else
+        SAY(x->text, "The own guests of %s come first, and it waits for %.0f %% more.", l->lender,
+            f->cpu.wait_pct);
+    SAY(x->remedy,
+        "In %s, `violin federate %s %s` gives it more. `violin env move %s %s` brings it home.",
+        l->lender, l->home, at_limit ? "--cpu PERCENT" : "--cpu-share PERCENT", f->environment,
+        l->home);
+}
+
 static void judge_cpu(const struct verdict_facts *f, struct guest_verdict *v)
 {
     const struct verdict_cpu *c = &f->cpu;
@@ -174,7 +192,9 @@ static void judge_cpu(const struct verdict_facts *f, struct guest_verdict *v)
     struct verdict_finding *x = find(v, CAUSE_CPU);
     double more_vcpus = fmin(2 * c->vcpus, ceil(c->host_pct / 100));
     SAY(x->text, "CPU holds %s back: ", f->guest);
-    if (at_cap) {
+    if (at_cap ? f->lending.limit_pct > 0 : waits && !c->wait_cause[0] && f->lending.lender[0]) {
+        blame_lender(f, at_cap, x);
+    } else if (at_cap) {
         SAY(x->text, "it has reached its cap of %.0f %% of a CPU.", c->cap_pct);
         SAY(x->remedy, "Lift the cap, on its host.");
         if (!f->by_uuid)
@@ -284,6 +304,9 @@ static void note_the_rest(const struct verdict_facts *f, struct guest_verdict *v
             f->memory.hold_age_s, f->guest);
     if (!v->n_findings && reaches(f->cpu.used_pct, 100))
         SAY(note(v), "It has idle vCPUs, but a program with one thread may be at its limit.");
+    if (f->lending.visitors[0])
+        SAY(note(v), "On its host, visitors use %.0f %% of a CPU: %s.", f->lending.visitors_pct,
+            f->lending.visitors);
     if (is_in_state(f, "migrating"))
         SAY(note(v), "It is migrating, which may slow it down.");
     if (has_traffic && !f->network.watched)

@@ -30,6 +30,12 @@ struct verdict_facts {
         double vcpus, used_pct, wait_pct, cap_pct, host_pct;
         char wait_cause[VERDICT_NAME], wait_remedy[VERDICT_NAME]; /* if it waits beside idle CPUs */
     } cpu;
+    struct verdict_lending {
+        char home[VERDICT_NAME], lender[VERDICT_NAME]; /* of a visitor */
+        double limit_pct;                /* for all guests of its home, if its cap is due to that */
+        char visitors[VERDICT_TEXT / 2]; /* beside another guest */
+        double visitors_pct;
+    } lending;
     struct verdict_disk {
         bool saturated;
         double mib_s, wait_pct;

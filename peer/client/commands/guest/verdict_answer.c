@@ -90,6 +90,11 @@ static void read_conditions(struct verdict_facts *f, const msgpack_object *is)
 
     READ_TEXT(f->cpu.wait_cause, is, "cpu_wait_cause");
     READ_TEXT(f->cpu.wait_remedy, is, "cpu_wait_remedy");
+    READ_TEXT(f->lending.home, is, "guest.home_domain");
+    READ_TEXT(f->lending.lender, is, "lender");
+    f->lending.limit_pct = number(is, "lender_limit_pct");
+    READ_TEXT(f->lending.visitors, is, "visitors");
+    f->lending.visitors_pct = number(is, "visitors_pct");
 
     f->memory.host_is_short = cli_is_true(is, "short_of_memory");
     f->memory.thrashes = cli_is_true(is, "thrashes");

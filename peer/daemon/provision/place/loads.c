@@ -69,7 +69,7 @@ int provision_load_answer(struct daemon *d, const struct vi_id *from, uint8_t *o
 /* A host whose disk or uplink is saturated counts as busy, so it is chosen late. */
 static struct provision_host of_load(const struct vi_id *id, const struct policy_load *l)
 {
-    struct provision_host h = {.id = *id, .is = place_host_of(l)};
+    struct provision_host h = {.id = *id, .is = place_host_of(l), .cpu = l->cpu};
 
     if (l->draining)
         h.is = (struct place_host){0};

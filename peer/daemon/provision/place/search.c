@@ -14,7 +14,8 @@
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/provision/core_internal.h"
 
-#define ABANDONED    (3 * VI_SEC) /* a job that hasn't asked for so long has ended */
+#define ABANDONED    (3 * VI_SEC)  /* a job that hasn't asked for so long has ended */
+#define JUDGING_MOST (10 * VI_SEC) /* then hosts are left out that haven't described their CPUs */
 #define INVITE_EVERY (500 * VI_MSEC)
 /* For the environment to become known there, and again for its hosts to become known here. */
 #define INVITE_MOST (20 * VI_SEC)
@@ -100,7 +101,9 @@ static void on_loads(const struct provision_loads *l)
     for (const struct provision_host *h = l->host; h < l->host + l->n; h++)
         if (h->is.total_kb)
             s->loads.host[s->loads.n++] = *h;
-    s->stage = SEARCH_OVER;
+    s->stage =
+        s->domain[0] && !federation_is_one_way(l->d, s->domain) ? SEARCH_JUDGES : SEARCH_OVER;
+    s->since = daemon_now();
 }
 
 static void ask_loads(struct host_search *s)
@@ -250,6 +253,30 @@ static void await_hosts(struct daemon *d, struct host_search *s, const struct pr
         invite(d, s, q, e);
 }
 
+/* Leaves out the hosts from which nodes couldn't return. A turn needs all hosts of its place. */
+static void judge_hosts(struct daemon *d, struct host_search *s, const struct provision_search *q)
+{
+    struct provision_loads *l = &s->loads;
+    char why[PROVISION_WHY];
+
+    for (unsigned i = 0; i < l->n;) {
+        struct provision_host *h = &l->host[i];
+        int err = places_way_back(d, &h->id, h->cpu, why, sizeof why);
+
+        if (err == VI_EAGAIN && daemon_now() - s->since <= JUDGING_MOST)
+            return;
+        if (err && (l->n == 1 || (q->place && turn_place_nodes_on(q->place, &h->id)))) {
+            refuse(s, err == VI_EAGAIN ? "its hosts don't say what CPUs they have" : why);
+            return;
+        }
+        if (err)
+            memmove(h, h + 1, (--l->n - i) * sizeof *h);
+        else
+            i++;
+    }
+    s->stage = SEARCH_OVER;
+}
+
 int provision_search(void *daemon, const struct provision_search *q,
                      struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
 {
@@ -263,6 +290,8 @@ int provision_search(void *daemon, const struct provision_search *q,
         fetch_images(daemon, s, q);
     if (s->stage == SEARCH_INVITES)
         await_hosts(daemon, s, q);
+    if (s->stage == SEARCH_JUDGES)
+        judge_hosts(daemon, s, q);
     if (s->stage != SEARCH_OVER)
         return VI_EAGAIN;
 

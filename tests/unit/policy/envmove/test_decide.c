@@ -262,6 +262,7 @@ static struct envmove_effect gets_go(uint64_t ballot)
     anew();
     t.here = true;
     m.plan.g[0].to = (struct vi_id){0}; /* the first grant comes before the places */
+    m.plan.version = 0;
     say(&t.host[5], &m);
     written();
     m = with_one_guest(ENVMOVE_MSG_GO, ballot, HOSTS - 1);

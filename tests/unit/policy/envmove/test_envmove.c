@@ -353,7 +353,7 @@ static void test_largest_messages(void **state)
     bool is_lease;
     int n;
     (void)state;
-    for (unsigned k = ENVMOVE_MSG_LOOK; k <= ENVMOVE_MSG_SEND; k++) {
+    for (unsigned k = ENVMOVE_MSG_LOOK; k <= ENVMOVE_MSG_UNFIT; k++) {
         memset(&m, 0, sizeof m);
         m.kind = (enum envmove_kind)k;
         m.n = UINT64_MAX;

@@ -446,8 +446,8 @@ static inline void start_daemon(struct host *h)
                                           .representative = hook_representative,
                                           .env = hook_env,
                                           .domains = hook_domains};
-    const struct turns_hooks hooks = {domains,        hook_terms,    hook_guests,
-                                      hook_next_peer, hook_may_wish, hook_leads_move};
+    const struct turns_hooks hooks = {domains,       hook_terms,      hook_guests, hook_next_peer,
+                                      hook_may_wish, hook_leads_move, NULL};
     h->core = must_have(turns_new(&(struct turns_config){h->id, h->policy, PERIOD, GIB, hooks}));
     trace(h, NULL, "its daemon starts");
     evaluate(h);
