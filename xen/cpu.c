@@ -10,9 +10,11 @@
 #include "peer/base/codec.h"
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
+#include "xen/hypervisor.h"
 
 #define WORDS_MOST 64 /* of a later Xen; no guest here has those beyond HV_CPU_WORDS */
 #define NAMED      3  /* missing features that a reason names */
+#define HIDDEN     10 /* the same for a level */
 #define BIT(n)     (1U << (n))
 #define TSC_STEADY 1U
 #define TSC_SCALES 2U
@@ -20,6 +22,13 @@
 
 #define MSR_PLATFORM  0xceU
 #define MSR_ARCH_CAPS 0x10aU
+#define BASE64        sodium_base64_VARIANT_ORIGINAL_NO_PADDING
+
+/* On bare metal, Xen gives TSA_SQ_NO and TSA_L1_NO to the guests of all AMD CPUs but Zen 3 and 4
+ * (tsa_calculations() in its xen/arch/x86/spec_ctrl.c). A guest that has seen them doesn't protect
+ * itself, so an older CPU's guest can't go to these newer ones. */
+#define TSA_WORD 18
+#define TSA_NO   (BIT(1) | BIT(2))
 
 /* Where the words of a featureset come from. Words 16 and 17 are MSR_ARCH_CAPS. */
 enum { EAX, EBX, ECX, EDX };
@@ -93,11 +102,41 @@ void hv_cpu_take_msr(struct hv_cpu *c, uint32_t index, uint64_t value)
     }
 }
 
+void hv_cpu_put_leaf(const struct hv_cpu *c, uint32_t leaf, uint32_t subleaf, uint32_t reg[4])
+{
+    if (leaf == 0)
+        reg[EAX] = c->leaves[0];
+    else if (leaf == 7 && subleaf == 0)
+        reg[EAX] = c->leaves[1];
+    else if (leaf == 0x80000000)
+        reg[EAX] = c->leaves[2];
+    for (unsigned i = 0; i < ARRAY_SIZE(sources); i++)
+        if (sources[i].leaf == leaf && sources[i].subleaf == subleaf)
+            reg[sources[i].reg] = c->words[sources[i].word];
+}
+
+void hv_cpu_put_msr(const struct hv_cpu *c, uint32_t index, uint64_t *value)
+{
+    if (index == MSR_PLATFORM)
+        *value = c->platform;
+    if (index == MSR_ARCH_CAPS)
+        *value = (uint64_t)c->words[17] << 32 | c->words[16];
+}
+
+const char *hv_cpu_msr_feature(uint32_t index, unsigned bit)
+{
+    for (unsigned i = 0; i < ARRAY_SIZE(features) && index == MSR_ARCH_CAPS; i++)
+        if (features[i].bit == 16 * 32 + bit)
+            return features[i].name;
+    return NULL;
+}
+
 /* ---- does a guest suit a host? ---- */
 
 /* Writes "AVX512F, AVX512DQ, AVX512CD and 5 more". False: nothing is missing. Only features that
  * have a name count: on AMD, leaf 0x80000001 repeats some of leaf 1 for guests. */
-static bool lacks(const struct hv_cpu *guest, const struct hv_cpu *most, char *out, size_t cap)
+static bool lacks(const struct hv_cpu *guest, const struct hv_cpu *most, unsigned named, char *out,
+                  size_t cap)
 {
     unsigned n = 0;
     out[0] = '\0';
@@ -107,11 +146,11 @@ static bool lacks(const struct hv_cpu *guest, const struct hv_cpu *most, char *o
         if (word >= HV_CPU_WORDS ||
             !(guest->words[word] & ~most->words[word] & ~always[word] & bit))
             continue;
-        if (n++ < NAMED)
+        if (n++ < named)
             vi_text_item(out, cap, ", ", "%s", features[i].name);
     }
-    if (n > NAMED)
-        vi_text_add(out, cap, " and %u more", n - NAMED);
+    if (n > named)
+        vi_text_add(out, cap, " and %u more", n - named);
     return n > 0;
 }
 
@@ -120,9 +159,32 @@ static bool has_features(const struct hv_cpu *c)
     return c->vendor[0] || c->vendor[1] || c->vendor[2];
 }
 
+static bool is_of_same_maker(const struct hv_cpu *a, const struct hv_cpu *b)
+{
+    return has_features(a) && !memcmp(a->vendor, b->vendor, sizeof a->vendor);
+}
+
+/* Xen checks these itself, but only after the copy has begun (x86_cpu_policies_are_compatible() in
+ * its xen/lib/x86/policy.c). */
+static bool has_more_leaves(const struct hv_cpu *guest, const struct hv_cpu *most)
+{
+    bool more = guest->platform & ~most->platform;
+
+    for (unsigned i = 0; i < ARRAY_SIZE(guest->leaves); i++)
+        more |= guest->leaves[i] > most->leaves[i];
+    return more;
+}
+
+static bool lacks_only_tsa(const struct hv_cpu *guest, const struct hv_cpu *most)
+{
+    struct hv_cpu rest = *guest;
+
+    rest.words[TSA_WORD] &= ~TSA_NO;
+    return !lacks(&rest, most, 0, (char[16]){0}, 16);
+}
+
 bool hv_cpu_suits(const struct hv_cpu *guest, const struct hv_cpu *most, char *why, size_t cap)
 {
-    bool beyond = guest->platform & ~most->platform;
     char names[80];
     if (!guest->xen || !most->xen)
         return true;
@@ -132,18 +194,69 @@ bool hv_cpu_suits(const struct hv_cpu *guest, const struct hv_cpu *most, char *w
                        most->xen >> 8, most->xen & 255, guest->xen >> 8, guest->xen & 255);
     if (!has_features(guest) || !has_features(most))
         return true;
-    if (memcmp(guest->vendor, most->vendor, sizeof guest->vendor) != 0)
+    if (!is_of_same_maker(guest, most))
         return vi_fail(false, why, cap, "the CPU there is of another manufacturer");
-    if (lacks(guest, most, names, sizeof names))
+
+    bool lacks_some = lacks(guest, most, NAMED, names, sizeof names);
+    if (lacks_some && lacks_only_tsa(guest, most))
+        return vi_fail(false, why, cap,
+                       "the CPU there is open to TSA: boot this host's Xen with "
+                       "`cpuid=no-tsa-sq-no,no-tsa-l1-no`, and restart the guest");
+    if (lacks_some)
         return vi_fail(false, why, cap, "the CPU there lacks what the guest has: %s", names);
-    /* Xen checks these itself, but only after the copy has begun (x86_cpu_policies_are_compatible()
-     * in its xen/lib/x86/policy.c). */
-    for (unsigned i = 0; i < 3; i++)
-        beyond |= guest->leaves[i] > most->leaves[i];
-    if (beyond)
+    if (has_more_leaves(guest, most))
         return vi_fail(false, why, cap,
                        "the CPU there has fewer CPUID leaves than the guest has seen");
     return true;
+}
+
+/* ---- levels ---- */
+
+void hv_cpu_narrow(struct hv_cpu *c, const struct hv_cpu *level)
+{
+    if (!is_of_same_maker(c, level))
+        return;
+
+    for (unsigned i = 0; i < ARRAY_SIZE(c->leaves); i++)
+        if (level->leaves[i] < c->leaves[i])
+            c->leaves[i] = level->leaves[i];
+    c->platform &= level->platform;
+    for (unsigned i = 0; i < HV_CPU_WORDS; i++)
+        c->words[i] &= level->words[i] | always[i];
+}
+
+bool hv_cpu_exceeds(const struct hv_cpu *c, const struct hv_cpu *level, char *names, size_t cap)
+{
+    return is_of_same_maker(c, level) &&
+           (lacks(c, level, HIDDEN, names, cap) || has_more_leaves(c, level));
+}
+
+bool hv_level_write(char *options, size_t cap, const struct hv_cpu *level)
+{
+    uint8_t bytes[HV_LEVEL_TEXT * 3 / 4 - 1];
+    char text[HV_LEVEL_TEXT];
+
+    hv_options_drop(options, HV_OPTION_LEVEL);
+    if (!level)
+        return true;
+
+    int n = encode_as(hv_cpu, level, bytes, sizeof bytes);
+    if (n < 0)
+        return false;
+    sodium_bin2base64(text, sizeof text, bytes, (size_t)n, BASE64);
+    return strlen(options) + strlen(HV_OPTION_LEVEL "\n") + strlen(text) < cap &&
+           vi_text_add(options, cap, HV_OPTION_LEVEL "%s\n", text);
+}
+
+bool hv_level_read(const char *text, struct hv_cpu *out)
+{
+    uint8_t bytes[HV_LEVEL_TEXT];
+    size_t len;
+
+    return text &&
+           !sodium_base642bin(bytes, sizeof bytes, text, strcspn(text, "\n"), NULL, &len, NULL,
+                              BASE64) &&
+           !decode_as(hv_cpu, out, bytes, len);
 }
 
 /* ---- the time stamp counter ---- */

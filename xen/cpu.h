@@ -51,6 +51,27 @@ void hv_cpu_take_msr(struct hv_cpu *c, uint32_t index, uint64_t value);
  * in which "there" is the other host. */
 bool hv_cpu_suits(const struct hv_cpu *guest, const struct hv_cpu *most, char *why, size_t cap);
 
+/* ---- levels ----
+ * A level is what several hosts all offer. A guest that sees no more can run on each of them. */
+
+/* The line among a description's options with the level at which the guest starts and reboots. */
+#define HV_OPTION_LEVEL "~cpu_level="
+#define HV_LEVEL_TEXT   256
+
+/* Takes from `c` what the level lacks. A level of another manufacturer takes nothing. */
+void hv_cpu_narrow(struct hv_cpu *c, const struct hv_cpu *level);
+/* Would that take anything that counts? Then `names` has the features, and perhaps none. */
+bool hv_cpu_exceeds(const struct hv_cpu *c, const struct hv_cpu *level, char *names, size_t cap);
+/* The reverse of hv_cpu_take_leaf() and hv_cpu_take_msr(). */
+void hv_cpu_put_leaf(const struct hv_cpu *c, uint32_t leaf, uint32_t subleaf, uint32_t reg[4]);
+void hv_cpu_put_msr(const struct hv_cpu *c, uint32_t index, uint64_t *value);
+/* Replaces that line. NULL removes it. False: there is no space. */
+bool hv_level_write(char *options, size_t cap, const struct hv_cpu *level);
+/* `text` is the line's value, or NULL. It may be hostile. */
+bool hv_level_read(const char *text, struct hv_cpu *out);
+/* Xen's name for a bit of that MSR, or NULL. */
+const char *hv_cpu_msr_feature(uint32_t index, unsigned bit);
+
 /* Must Xen emulate the counter on this host for a guest whose own has that frequency? Reading it is
  * 15 to 20 times as slow then (xen-tscmode(7)). guest_khz 0: never. */
 bool hv_tsc_is_slow(const struct hv_tsc *host, uint32_t guest_khz, bool is_pv);

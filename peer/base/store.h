@@ -97,6 +97,7 @@ enum store_kind {
     STORE_VERIFIED = 55,    /* of a protected disk: peer/daemon/disks/verify/ledger.h */
     STORE_SLEEPER = 64,     /* the note of a host that sleeps: peer/daemon/sleep/record.h */
     STORE_DOMAIN_MODE = 72, /* peer/daemon/remote/mode/mode_record.h */
+    STORE_CPU_LEVEL = 74,   /* what all members offer: peer/daemon/places/cpus.c */
     STORE_LOAD = 77,        /* of the past day: peer/daemon/answers/details/load_day.h */
     STORE_OPERATION = 91,   /* peer/common/operation/record.c */
     STORE_USAGE = 78,       /* of an environment on one day: peer/daemon/usage/wire.h */

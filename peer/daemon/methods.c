@@ -43,7 +43,7 @@
           NUMBER("weight", 65535), LONG_TEXT("ramdisk"), LONG_TEXT("images"), LONG_TEXT("disks"),  \
           LONG_TEXT("cmdline"), TEXT("network"), TEXT("on_poweroff"), TEXT("on_reboot"),           \
           TEXT("on_crash"), FLAG("check"), NAME("host"), LONG_TEXT("allow"),                       \
-          NUMBER("run_time_s", ENV_RUN_TIME_MAX), OTHER("rules"))
+          NUMBER("run_time_s", ENV_RUN_TIME_MAX), OTHER("rules"), FLAG("all_cpu_features"))
 
 const struct rpc_entry methods[] = {
     {"status", answers_do_status, RPC_READ, NULL},
@@ -213,7 +213,7 @@ const struct rpc_entry methods[] = {
      TAKES(NEEDED("name"), NUMBER("bandwidth_mib_s", ENV_BANDWIDTH_MAX))},
     {"env.migration", answers_do_env_migration, RPC_ROOT,
      TAKES(NEEDED("name"), NUMBER("max_pause_ms", ENV_PAUSE_MS_MAX), FLAG("packing"),
-           FLAG("sharing"), NUMBER("run_time_s", ENV_RUN_TIME_MAX))},
+           FLAG("all_cpu_features"), FLAG("sharing"), NUMBER("run_time_s", ENV_RUN_TIME_MAX))},
     {"env.memory", answers_do_env_memory, RPC_ROOT,
      TAKES(NEEDED("name"), NUMBER("min_mib", ENV_MIN_MIB_MAX))},
     {"env.lock", envs_do_lock, RPC_ROOT, TAKES(NEEDED("name"))},

@@ -27,6 +27,7 @@ static void describe_settings(struct daemon *d, const char *name, struct vi_writ
     vi_write_uint(w, e->migration.max_pause_ms);
     vi_write_bool(w, e->migration.packing_off);
     vi_write_bool(w, e->migration.sharing_off);
+    vi_write_bool(w, e->migration.all_features);
     vi_write_uint(w, e->migration.min_mib);
     vi_write_uint(w, e->migration.run_time_s);
     vi_write_bool(w, envs_is_locked(e));

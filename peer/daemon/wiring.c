@@ -118,7 +118,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_HISTORY: return policy_answer_history(d, body, len, out);
     case CALL_PACE: return handover_pace_answer(d, from, body, len, out);
     case CALL_VIEW: return places_host_answer(d, body, len, out);
-    case CALL_CPU: return places_cpu_answer(d, out);
+    case CALL_CPU: return places_cpu_answer(d, body, len, out);
     case CALL_OFFERS: return handover_offers_answer(d, out);
     case CALL_TRIAL: return handover_trial_answer(d, from, body, len, out);
     case CALL_GUEST_FILE: return guests_file_answer(d, from, body, len, out);

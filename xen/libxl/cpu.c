@@ -14,6 +14,7 @@
 
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
+#include "xen/libxl/options.h"
 
 #define INVARIANT_TSC   (1U << 8) /* in word 7 */
 #define SVM_FEATURES    0x8000000a
@@ -77,6 +78,46 @@ static bool read_cpu(struct backend *lx, unsigned which, uint32_t domid, struct 
     to_cpu(&p, out);
     dispose(&p);
     return true;
+}
+
+/* ---- levels ---- */
+
+static bool impose(struct backend *lx, uint32_t domid, struct policy *p, const struct hv_cpu *cpu)
+{
+    for (xen_cpuid_leaf_t *l = p->leaves; l < p->leaves + p->n_leaves; l++) {
+        uint32_t reg[4] = {l->a, l->b, l->c, l->d};
+        hv_cpu_put_leaf(cpu, l->leaf, l->subleaf, reg);
+        *l = (xen_cpuid_leaf_t){l->leaf, l->subleaf, reg[0], reg[1], reg[2], reg[3]};
+    }
+    for (uint32_t i = 0; i < p->n_msrs; i++)
+        hv_cpu_put_msr(cpu, p->msrs[i].idx, &p->msrs[i].val);
+    return !xc_set_domain_cpu_policy(lx->xc, domid, p->n_leaves, p->leaves, p->n_msrs, p->msrs,
+                                     NULL, NULL, NULL);
+}
+
+/* libxl's `cpuid` would mix the level with what the operator has written. Xen takes another policy
+ * until the domain first runs, and removes the features that depend on hidden ones. */
+void backend_cpu_level(const struct backend_op *op)
+{
+    struct hv_cpu level, cpu = {0};
+    const char *text = NULL;
+    char names[160];
+    struct policy p;
+
+    for (char **pair = op->config.c_info.xsdata; pair && *pair; pair += 2)
+        if (!strcmp(pair[0], OPTION_LEVEL_KEY))
+            text = pair[1];
+    if (!hv_level_read(text, &level) || !op->lx->xc || !fetch(op->lx->xc, 0, op->domid, &p))
+        return;
+
+    to_cpu(&p, &cpu);
+    if (hv_cpu_exceeds(&cpu, &level, names, sizeof names)) {
+        hv_cpu_narrow(&cpu, &level);
+        if (!impose(op->lx, op->domid, &p, &cpu))
+            vi_log(VI_LOG_WARN, "xen", "Xen refuses to hide CPU features from %s: %s",
+                   op->config.c_info.name, names);
+    }
+    dispose(&p);
 }
 
 /* ---- the time stamp counter ---- */

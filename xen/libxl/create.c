@@ -91,6 +91,7 @@ static void created(struct backend_op *op)
         return;
     }
     vi_log(VI_LOG_INFO, "xen", "%s is made as domain %u", op->config.c_info.name, op->domid);
+    backend_cpu_level(op);
     backend_obey_cpumask(op);
     backend_dm_started(op);
     backend_memory_started(lx, op, op->d->target_kb);

@@ -377,6 +377,8 @@ void backend_cpu_guest(struct backend *lx, uint32_t domid, enum hv_type type, st
 uint32_t backend_cpu_tsc(struct backend *lx, uint32_t domid);
 /* Can a guest with these cpu_features in its description run here? */
 bool backend_cpu_suits(const struct backend *lx, const uint8_t features[32]);
+/* Hides from a domain that has never run what the level in its configuration lacks. */
+void backend_cpu_level(const struct backend_op *op);
 void backend_cpu_close(struct backend *lx);
 
 /* ---- config.c: between libxl configurations and descriptions */

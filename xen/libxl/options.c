@@ -78,6 +78,8 @@ static void take_store(struct leaving *l, const struct option *o, json_t *v)
     json_object_foreach(v, key, e)
     {
         const char *text = json_string_value(e);
+        if (!strcmp(key, OPTION_LEVEL_KEY))
+            continue; /* the peer says it anew */
         if (text && vi_text_is_printable(text) && o->ok(key))
             append(l, o, key, text);
         else
@@ -430,12 +432,15 @@ char *options_give(const struct hv_description *d, unsigned cpus, char *why, siz
 {
     struct coming c = {.d = d, .cpus = cpus, .root = without_options(d), .why = why, .cap = cap};
     char lines[HV_OPTIONS_MAX], *line, *rest = lines, *json = NULL;
+    const char *level = hv_option(d->options, HV_OPTION_LEVEL);
     bool good = c.root != NULL;
 
     snprintf(why, cap, "out of memory");
     memcpy(lines, d->options, sizeof lines);
     while (good && (line = strsep(&rest, "\n")) && *line)
         good = is_for_the_peer(line) || give_line(&c, line);
+    if (good && hv_level_read(level, &(struct hv_cpu){0}))
+        good = place_store(&c, OPTION_LEVEL_KEY, json_stringn(level, strcspn(level, "\n")));
     if (good && sensible(&c))
         json = json_dumps(c.root, JSON_COMPACT);
     json_decref(c.root);

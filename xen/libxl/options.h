@@ -14,6 +14,9 @@
 
 #include "xen/hypervisor.h"
 
+/* Under this key, `xsdata` keeps the value of HV_OPTION_LEVEL for the guest's reboots. */
+#define OPTION_LEVEL_KEY "violin-cpu-level"
+
 enum option_fate { OPTION_TOLD, OPTION_CARRIED, OPTION_HARMLESS, OPTION_REFUSED };
 
 /* How a value stands in JSON, and then as text in `options`. */
@@ -28,6 +31,7 @@ enum option_form {
     /* [[0, 1], [0, 1], [4]]: 2x0-1/4, for each vCPU. `all` is each CPU of the host. */
     OPTION_CPUS,
     OPTION_BYTES, /* [1, 255]: 01ff; 16 of them */
+    OPTION_CPUID, /* see options_cpuid.c */
     OPTION_STORE  /* {"vm-data/a": "b"}: a line vm-data/a=b for each */
 };
 
@@ -75,6 +79,10 @@ bool option_usual(const struct option *o, const char *text, unsigned number);
  * is empty isn't set. */
 bool option_text(const struct option *o, const json_t *v, unsigned cpus, char *out, size_t cap);
 json_t *option_json(const struct option *o, const char *text, unsigned cpus);
+
+/* options_cpuid.c: the same for OPTION_CPUID */
+bool option_cpuid_text(const json_t *v, char *out, size_t cap);
+json_t *option_cpuid_json(const char *text);
 
 /* options.c */
 /* Fills out with the options of a guest whose configuration is `json`. Returns 0, or

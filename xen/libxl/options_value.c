@@ -422,6 +422,7 @@ bool option_text(const struct option *o, const json_t *v, unsigned cpus, char *o
         return strlen(out) + 1 < cap;
     case OPTION_CPUS: return text_of_cpus(v, cpus, out, cap);
     case OPTION_BYTES: return text_of_bytes(v, out, cap);
+    case OPTION_CPUID: return option_cpuid_text(v, out, cap);
     case OPTION_STORE: break; /* its lines are options of their own */
     }
     return false;
@@ -449,6 +450,7 @@ json_t *option_json(const struct option *o, const char *text, unsigned cpus)
         return whole ? json_of_set(&s) : NULL;
     case OPTION_CPUS: return json_of_cpus(text, o->most, cpus);
     case OPTION_BYTES: return json_of_bytes(text);
+    case OPTION_CPUID: return option_cpuid_json(text);
     case OPTION_STORE: return json_string(text);
     }
     return NULL;

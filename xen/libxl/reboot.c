@@ -138,6 +138,7 @@ static void created(struct backend_op *op)
 {
     if (op->rc == 0) {
         backend_memory_started(op->lx, op, op->start.boot_kb);
+        backend_cpu_level(op);
         let_run(op);
         return;
     }

@@ -23,6 +23,18 @@ static void take_option(const char *options, const char *name, char *out, size_t
         out[0] = '\0';
 }
 
+static uint32_t first_hidden(const char *options)
+{
+    struct hv_cpu level;
+    bool has_level = hv_level_read(hv_option(options, HV_OPTION_LEVEL), &level);
+    uint32_t seen = has_level ? level.words[SIM_CPU_WORD] : UINT32_MAX;
+    const char *cpuid = hv_option(options, "cpuid=");
+
+    if (!(seen & SIM_AVX2) || (cpuid && (strstr(cpuid, ",avx=0") || strstr(cpuid, ",avx2=0"))))
+        return 1;
+    return !(seen & SIM_AVX512F) || (cpuid && strstr(cpuid, ",avx512f=0")) ? 2 : 0;
+}
+
 void sim_carry(struct sim_guest_config *c, const struct hv_description *d)
 {
     struct sim_carried *to = &c->carried;
@@ -30,6 +42,7 @@ void sim_carry(struct sim_guest_config *c, const struct hv_description *d)
     unsigned n = 0;
 
     take_option(d->options, "cpus=", to->cpus, sizeof to->cpus);
+    to->hidden = first_hidden(d->options);
 
     to->drives[0] = '\0';
     for (const struct hv_disk *k = d->disks; k < d->disks + d->n_disks && n < SIM_IMAGES_MAX; k++)

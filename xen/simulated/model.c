@@ -168,7 +168,7 @@ static void sim_cpu_features(uint8_t out[32])
 static struct hv_cpu cpu_of(const struct sim_model *m, uint32_t generation)
 {
     struct hv_cpu c = {.xen = m->host.xen ? m->host.xen : 0x0411, .vendor = {1, 1, 1}};
-    c.words[5] = (generation >= 1 ? 1U << 5 : 0) | (generation >= 2 ? 1U << 16 : 0);
+    c.words[SIM_CPU_WORD] = (generation >= 1 ? SIM_AVX2 : 0) | (generation >= 2 ? SIM_AVX512F : 0);
     return c;
 }
 
@@ -327,6 +327,8 @@ static struct sim_guest *add(struct sim_model *m, const struct sim_guest_config 
     g->cfg = *cfg;
     if (!g->cfg.weight)
         g->cfg.weight = HV_WEIGHT;
+    if (g->cfg.carried.hidden > m->host.generation)
+        g->cfg.carried.hidden = 0;
     g->domid = m->next_domid++;
     g->current_kb = g->target_kb = cfg->memory_kb;
     g->next_report = m->now + SIM_REPORT_EVERY;
@@ -337,7 +339,7 @@ static struct sim_guest *add(struct sim_model *m, const struct sim_guest_config 
 static struct sim_guest *start(struct sim_model *m, const struct sim_guest_config *cfg)
 {
     struct sim_guest *g = add(m, cfg);
-    g->cfg.generation = m->host.generation;
+    g->cfg.generation = g->cfg.carried.hidden ? g->cfg.carried.hidden - 1 : m->host.generation;
     g->cfg.tsc_khz = m->host.tsc_khz;
     return g;
 }

@@ -25,6 +25,9 @@
 #define SIM_REPORT_EVERY (5 * VI_SEC)
 #define SIM_GUEST_MIN_KB (16 * 1024)
 #define SIM_IMAGES_MAX   4
+#define SIM_CPU_WORD     5 /* has the features of all generations */
+#define SIM_AVX2         (1U << 5)
+#define SIM_AVX512F      (1U << 16)
 #define SIM_DEVID_MAX    63
 #define SIM_IO_MIB_S     120
 #define SIM_IO_MOST      100000         /* MiB/s */
@@ -110,6 +113,9 @@ struct sim_guest_config {
     struct sim_carried {
         char drives[SIM_IMAGES_MAX * 16]; /* of the images; "": the first free ones */
         char cpus[32];                    /* the option `cpus` */
+        /* By HV_OPTION_LEVEL and `cpuid`: the first generation of CPUs that it doesn't see when it
+         * starts on this host; 0: it sees all. */
+        uint32_t hidden;
     } carried;
     unsigned n_disks;
     struct sim_guest_disk disks[SIM_DISKS_MAX];

@@ -91,6 +91,7 @@ static const struct key keys[] = {
     {"own_kb", NUMBER, AT(own_kb), .optional = true, .most = KB_MAX},
     {"own_weight", NUMBER, AT(own_weight), .optional = true, .most = HV_WEIGHT_MAX},
     {"generation", NUMBER, AT(cfg.generation), .optional = true, .most = 2},
+    {"hidden", NUMBER, AT(cfg.carried.hidden), .optional = true, .most = 2},
     {"frozen-for", NUMBER, AT(freeze), .optional = true, .most = UINT32_MAX},
     {"updated", NUMBER, AT(updated_mib), .optional = true, .most = UINT32_MAX},
     {"offline", NUMBER, AT(offline_vcpus), .optional = true, .most = 127},

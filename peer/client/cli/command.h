@@ -28,7 +28,7 @@ struct args {
         *name, *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *packing,
         *passphrase_file, *priority, *ramdisk, *remove, *room, *shares, *sharing, *since, *state,
         *subject, *times, *to, *ttl, *type, *uses, *vcpus, *weight, *why, *without, *witnesses;
-    const char *by, *run_time;
+    const char *by, *run_time, *all_features;
     const char *timeout;
     bool csv;
     const char *file, *address;

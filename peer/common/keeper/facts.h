@@ -11,7 +11,8 @@ enum guest_fact {
     FACT_AUTHORED,   /* an operator has written its description, so no file of `xl` knows better */
     FACT_RELEASED,   /* it was given back to `xl`: see standalone.h */
     FACT_CRASH_ENDS, /* its operator has chosen `destroy` for a crash, which is also the default */
-    FACT_CLUSTER     /* it is the head or a node of a cluster, which its template doesn't say */
+    FACT_CLUSTER,    /* it is the head or a node of a cluster, which its template doesn't say */
+    FACT_SINGLE      /* `violin guest create` has made it */
 };
 
 bool guest_has_fact(const char *options, enum guest_fact fact);

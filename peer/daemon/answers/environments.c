@@ -86,6 +86,7 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     put_flag(w, "locked", envs_is_locked(e));
     put_bool(w, "packing", !e->migration.packing_off);
     put_bool(w, "sharing", !e->migration.sharing_off);
+    put_flag(w, "all_cpu_features", e->migration.all_features);
     envs_write_receivers(d, w, e);
     write_env_people(d, w, e);
     owners_write_grant(w, e);
@@ -193,9 +194,11 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
     m.packing_off = !rpc_number_or(call, "packing", !m.packing_off);
     m.sharing_off = !rpc_number_or(call, "sharing", !m.sharing_off);
     m.run_time_s = (uint32_t)rpc_number_or(call, "run_time_s", m.run_time_s);
+    m.all_features = rpc_number_or(call, "all_cpu_features", m.all_features);
 
     uint64_t parts = if_given(call, "max_pause_ms", ENV_PART_MAX_PAUSE) |
                      if_given(call, "run_time_s", ENV_PART_RUN_TIME) |
+                     if_given(call, "all_cpu_features", ENV_PART_ALL_FEATURES) |
                      if_given(call, "packing", ENV_PART_PACKING_OFF) |
                      if_given(call, "sharing", ENV_PART_SHARING_OFF);
     err = envs_set_migration(d, e, &m, parts, why, sizeof why);

@@ -82,22 +82,32 @@ static void take_host(struct daemon *d, struct planning *p, const struct places_
     }
 }
 
+static bool is_levelled_node(struct daemon *d, const struct hostview_guest *g)
+{
+    const struct env *e = envs_by_id(d, &g->env);
+
+    return e && !e->migration.all_features && grant_node_number(e->def.name, g->name) >= 0;
+}
+
 /* Marks the hosts where a guest can't run. Of a guest on another host it is only known what that
- * host gives new guests. */
+ * host gives new guests, and less to nodes. */
 static void mark_unsuited(struct daemon *d, struct planning *p, unsigned from)
 {
-    char why[POLICY_REASON] = "";
-    uint64_t unsuited = 0;
+    char why[2][POLICY_REASON] = {"", ""};
+    uint64_t unsuited[2] = {0};
     for (unsigned to = 0; to < p->plan.n_hosts; to++)
-        if (to != from &&
-            !places_suits_new(d, &p->plan.host[from].id, &p->plan.host[to].id, why, sizeof why))
-            unsuited |= (uint64_t)1 << to;
+        for (unsigned is_node = 0; is_node < 2 && to != from; is_node++)
+            if (!places_suits_new(d, &p->plan.host[from].id, &p->plan.host[to].id, is_node,
+                                  why[is_node], POLICY_REASON))
+                unsuited[is_node] |= (uint64_t)1 << to;
     for (unsigned i = 0; i < p->plan.n_guests; i++) {
         struct plan_guest *g = &p->plan.guest[i];
         if (g->host != from)
             continue;
-        g->unsuited = unsuited;
-        snprintf(g->unsuited_why, sizeof g->unsuited_why, "%s", why);
+
+        bool is_node = is_levelled_node(d, p->guest[i]);
+        g->unsuited = unsuited[is_node];
+        snprintf(g->unsuited_why, sizeof g->unsuited_why, "%s", why[is_node]);
         if (!host_guest(d, &g->uuid))
             continue;
         g->unsuited = 0;

@@ -45,6 +45,7 @@ enum env_part {
     ENV_PART_RECEIVER, /* one for each, named as `domain`; enum env_receiver */
     ENV_PART_CHOSEN,   /* the guests that the protection covers */
     ENV_PART_RUN_TIME,
+    ENV_PART_ALL_FEATURES,
     ENV_PARTS
 };
 

@@ -235,6 +235,8 @@ int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, c
                    size_t cap);
 
 /* ---- migration.c ---- */
+/* Lets its guests see all CPU features of their hosts. */
+int envs_show_all_features(struct daemon *d, struct env *e, char *why, size_t cap);
 /* Does nothing if the environment has this `run-time` already. */
 #define ENV_RUN_TIME_STAYS UINT64_MAX
 int envs_set_run_time(struct daemon *d, struct env *e, uint64_t seconds, char *why, size_t cap);

@@ -92,6 +92,16 @@ int envs_set_run_time(struct daemon *d, struct env *e, uint64_t seconds, char *w
     return envs_set_migration(d, e, &m, IS(ENV_PART_RUN_TIME), why, cap);
 }
 
+int envs_show_all_features(struct daemon *d, struct env *e, char *why, size_t cap)
+{
+    struct env_migration m = e->migration;
+    if (m.all_features)
+        return 0;
+
+    m.all_features = true;
+    return envs_set_migration(d, e, &m, IS(ENV_PART_ALL_FEATURES), why, cap);
+}
+
 void envs_migration_resign(struct daemon *d, struct env *e, bool all)
 {
     int err =

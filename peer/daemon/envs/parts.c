@@ -33,6 +33,7 @@ static uint64_t number_of(const struct env *e, const struct env_value *v)
     case ENV_PART_PACKING_OFF: return e->migration.packing_off;
     case ENV_PART_SHARING_OFF: return e->migration.sharing_off;
     case ENV_PART_MIN_MEMORY: return e->migration.min_mib;
+    case ENV_PART_ALL_FEATURES: return e->migration.all_features;
     case ENV_PART_RUN_TIME: return e->migration.run_time_s;
     case ENV_PART_LOST: return e->migration.lost;
     case ENV_PART_RECEIVER: return env_receiver_may(&e->migration, v->domain);
@@ -112,6 +113,7 @@ static struct env_migration migration_with(struct env_migration m, const struct 
     case ENV_PART_PACKING_OFF: m.packing_off = v->number; break;
     case ENV_PART_SHARING_OFF: m.sharing_off = v->number; break;
     case ENV_PART_MIN_MEMORY: m.min_mib = (uint32_t)v->number; break;
+    case ENV_PART_ALL_FEATURES: m.all_features = v->number; break;
     case ENV_PART_RUN_TIME: m.run_time_s = (uint32_t)v->number; break;
     case ENV_PART_LOST: m.lost = v->number; break;
     default: break;

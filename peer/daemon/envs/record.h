@@ -155,6 +155,7 @@ struct env_migration {
         enum env_receiver may;
     } receiver[ENV_RECEIVERS];
     uint32_t run_time_s; /* its `run-time`, which makes it a job; 0: none */
+    bool all_features;   /* its guests see all CPU features of the host that starts them */
 };
 
 enum env_receiver env_receiver_may(const struct env_migration *m, const char *who);

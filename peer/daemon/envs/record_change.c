@@ -31,6 +31,7 @@ static const struct {
     [ENV_PART_SHARING_OFF] = {"deduplication", ENV_RECORD_MIGRATION, 1},
     [ENV_PART_MIN_MEMORY] = {"minimum memory", ENV_RECORD_MIGRATION, ENV_MIN_MIB_MAX},
     [ENV_PART_RUN_TIME] = {"run time", ENV_RECORD_MIGRATION, ENV_RUN_TIME_MAX},
+    [ENV_PART_ALL_FEATURES] = {"CPU features", ENV_RECORD_MIGRATION, 1},
     [ENV_PART_LOST] = {"lost guests", ENV_RECORD_MIGRATION, UINT64_MAX},
     [ENV_PART_RECEIVER] = {"receivers of replicas", ENV_RECORD_MIGRATION, RECEIVER_RECOVERS},
     [ENV_PART_OWNER] = {"owner", ENV_RECORD_GRANT, 0},
@@ -186,7 +187,8 @@ enum env_remedy env_change_remedy(const struct env_change *c, uint64_t record_ve
         return ENV_REMEDY_NONE;
     if (c->is.part == ENV_PART_GUESTS) /* an unmarked record lacks it, which widens the grant */
         return ENV_REMEDY_RESTORE;
-    if (c->is.part == ENV_PART_RECEIVER || c->is.part == ENV_PART_RUN_TIME)
+    if (c->is.part == ENV_PART_RECEIVER || c->is.part == ENV_PART_RUN_TIME ||
+        c->is.part == ENV_PART_ALL_FEATURES)
         return ENV_REMEDY_RESTORE; /* it lacks these, too, and no operator means that */
     return record_version == with_mark(record_version) ? ENV_REMEDY_RESTORE : ENV_REMEDY_YIELD;
 }

@@ -32,7 +32,8 @@ const struct signed_codec env_migration_record_signed = {ENV_LABEL, 0,
             F_OPTIONAL(F_LIST(env_migration_record, is.receiver, is.n_receivers, F_TUPLE(
                 F_BYTES(env_migration_record, is.receiver[0].who),
                 F_UINT(env_migration_record, is.receiver[0].may, RECEIVER_RECOVERS))),
-            F_OPTIONAL(F_UINT(env_migration_record, is.run_time_s, ENV_RUN_TIME_MAX)))))),
+            F_OPTIONAL(F_UINT(env_migration_record, is.run_time_s, ENV_RUN_TIME_MAX),
+            F_OPTIONAL(F_BOOL(env_migration_record, is.all_features))))))),
         F_LATER))};
 
 const struct signed_codec env_template_part_signed = {ENV_LABEL, 0,

@@ -187,16 +187,21 @@ static int describe(struct beginning *b, struct handover_guest *g, const char **
     b->d->streams->hooks->describe(b->d, &b->guest, &full);
     g->boot_kb = full.boot_kb;
     g->wanted_kb = full.wanted_kb ? full.wanted_kb : full.target_kb;
+    full.vifs[0].environment = g->env;
+    bool is_levelled = have && have->cpu.vendor[0] && places_is_levelled(b->d, &full);
+    hv_options_drop(full.options, HV_OPTION_LEVEL);
     all = strlen(full.options);
     hv_options_split(full.options, g->options + own, sizeof g->options - own);
     beside = strlen(g->options + own);
 
-    if (strlen(full.options) + beside == all)
-        return handover_offer_describe(b->d, &b->guest, &b->description, g->description,
-                                       sizeof g->description, why);
-    g->options[own] = '\0';
-    return handover_describe(b->d, &b->guest, &b->description, g->description,
-                             sizeof g->description, why);
+    if (strlen(full.options) + beside != all) {
+        g->options[own] = '\0';
+        full = b->description;
+    }
+
+    /* Or a reboot on a newer host would keep it there. */
+    (void)hv_level_write(full.options, sizeof full.options, is_levelled ? &have->cpu : NULL);
+    return handover_describe(b->d, &b->guest, &full, g->description, sizeof g->description, why);
 }
 
 /* A guest that boots at the destination sees its cache, and a PV kernel asks again when it resumes.

@@ -51,9 +51,10 @@ unsigned senders_of_call(unsigned method)
     case CALL_TRIAL:
     case CALL_OFFERS: return SENDER_MEMBER | SENDER_PARTNER;
 
-    case CALL_CPU: return SENDER_MEMBER | SENDER_PARTNER | SENDER_HOME;
-
     case CALL_LOAD: return SENDER_MEMBER | SENDER_BRINGER;
+
+    /* A host that makes a visitor asks for its level before it takes part in its environment. */
+    case CALL_CPU: return SENDER_MEMBER | SENDER_FEDERATED;
 
     case CALL_DECLARE:
     case CALL_ECHO:

@@ -5,6 +5,8 @@
  * out hosts that wouldn't do. Before a guest is really offered, its destination is asked once more,
  * because it may have changed since, or be in another domain.
  *
+ * Guests that Violin makes start at the *level* of their home, which is what all its hosts offer.
+ *
  * An offer says nothing about PV guests. For those, and if the question stays unanswered, the
  * destination decides by itself: it compares hashes of the two hosts' CPUs. */
 #include "peer/daemon/places/internal.h"
@@ -13,8 +15,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/fail.h"
+#include "peer/base/objections.h"
 #include "peer/base/text.h"
+#include "peer/common/keeper/record.h"
 
 #define LOOK_EVERY  (5 * VI_SEC)
 #define REFUSED_FOR (10 * VI_MIN) /* a host may be upgraded, or get storage, meanwhile */
@@ -42,15 +47,6 @@ uint64_t places_cpu_digest(struct daemon *d)
 {
     const struct offered *o = own(d);
     return o ? hv_offer_digest(o->hash) : 0;
-}
-
-int places_cpu_answer(struct daemon *d, uint8_t *out)
-{
-    const struct offered *o = own(d);
-    if (!o)
-        return VI_EAGAIN;
-    memcpy(out, o->bytes, o->len);
-    return (int)o->len;
 }
 
 /* ---- what others offer ---- */
@@ -92,26 +88,184 @@ static void on_offer(void *arg, int err, const uint8_t *body, size_t len)
         learn(d, body, len, &offer, hash);
 }
 
-/* Asks about one digest at a time that isn't known yet. The order is random, so that a host that
- * doesn't answer keeps nobody from learning the others. */
+/* What this host and the other living members offer. */
+struct survey {
+    struct hv_cpu level;
+    unsigned n_known;
+    struct vi_id unknown; /* one whose offer isn't known yet, or zero */
+};
+
+/* The next other member. The order is random, so that a host that doesn't answer keeps nobody from
+ * learning the others. *digest is 0 if it has none. */
+static bool next_member(struct daemon *d, struct gossip_round *r, struct vi_id *id,
+                        uint64_t *digest)
+{
+    struct gossip_summary s;
+    struct policy_load l;
+
+    while (gossip_summary_drawn(d->gossip, daemon_now(), r, &s))
+        if (!vi_id_equal(&s.id, &d->me.id)) {
+            *id = s.id;
+            *digest = policy_summary_decode(&l, s.bytes, s.len) ? 0 : l.cpu;
+            return true;
+        }
+    return false;
+}
+
+/* Members that sleep or are down count, too, and just after a boot no other is known. So the level
+ * is stored, and only rises while all members are there. */
+static void remember_level(struct daemon *d, struct hv_cpu *level, unsigned n_known)
+{
+    static const struct vi_id key;
+    struct places *p = d->places;
+    uint8_t bytes[HV_OFFER_MAX];
+    char names[160];
+    size_t len;
+
+    if (!p->has_read_level &&
+        !store_get(d->store, STORE_CPU_LEVEL, &key, bytes, sizeof bytes, &len))
+        (void)decode_as(hv_cpu, &p->level, bytes, len);
+    p->has_read_level = true;
+
+    if (hv_cpu_exceeds(level, &p->level, names, sizeof names) &&
+        n_known < store_count(d->store, STORE_PEER))
+        hv_cpu_narrow(level, &p->level);
+
+    bool hides = hv_cpu_exceeds(&p->own.offer.most, level, names, sizeof names);
+    const struct hv_cpu next = hides ? *level : (struct hv_cpu){0};
+    if (!memcmp(&next, &p->level, sizeof next))
+        return;
+
+    int n = encode_as(hv_cpu, &next, bytes, sizeof bytes);
+    if (n > 0 && !daemon_store_put(d, STORE_CPU_LEVEL, &key, bytes, (size_t)n))
+        p->level = next;
+}
+
+static struct survey survey(struct daemon *d, uint64_t seed)
+{
+    struct survey s = {.level = host_machine(d)->offer.most};
+    struct gossip_round r;
+    struct vi_id id;
+
+    gossip_round(d->gossip, seed, &r);
+    for (uint64_t digest; next_member(d, &r, &id, &digest);) {
+        const struct hv_offer *offer = known(d, digest);
+        if (offer)
+            hv_cpu_narrow(&s.level, &offer->most);
+        else if (digest)
+            s.unknown = id;
+        s.n_known += offer != NULL;
+    }
+    if (own(d))
+        remember_level(d, &s.level, s.n_known);
+    return s;
+}
+
+/* Asks about one digest at a time that isn't known yet. */
 void places_cpu_turn(struct daemon *d, vi_time now)
 {
     struct places *p = d->places;
-    struct gossip_summary s;
-    struct gossip_round r;
-    struct policy_load l;
     if (p->asks_offer || now < p->next_look)
         return;
-    p->next_look = now + LOOK_EVERY;
-    gossip_round(d->gossip, vi_rng_u64(&d->rng), &r);
-    while (gossip_summary_drawn(d->gossip, now, &r, &s))
-        if (!vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) && l.cpu &&
-            !known(d, l.cpu)) {
-            p->asks_offer =
-                !calls_ask(d->calls, now, &s.id, CALL_CPU, (const uint8_t *)"", 0, on_offer, d);
-            p->next_look = now + VI_SEC; /* there may be more */
-            return;
-        }
+
+    struct survey s = survey(d, vi_rng_u64(&d->rng));
+    bool asks = !vi_id_is_zero(&s.unknown);
+    p->next_look = now + (asks ? VI_SEC : LOOK_EVERY); /* there may be more */
+    p->asks_offer = asks && !calls_ask(d->calls, now, &s.unknown, CALL_CPU, (const uint8_t *)"", 0,
+                                       on_offer, d);
+}
+
+/* ---- levels ---- */
+
+int places_cpu_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
+{
+    const struct offered *o = own(d);
+    struct vi_id env;
+    if (!o)
+        return VI_EAGAIN;
+    if (len < sizeof env.b) {
+        memcpy(out, o->bytes, o->len);
+        return (int)o->len;
+    }
+
+    memcpy(env.b, body, sizeof env.b);
+    const struct env *e = envs_by_id(d, &env);
+    const struct hv_offer level = {.most = e && e->migration.all_features ? (struct hv_cpu){0}
+                                                                          : survey(d, 0).level};
+    return hv_offer_encode(&level, out, HV_OFFER_MAX);
+}
+
+bool places_is_levelled(struct daemon *d, const struct hv_description *desc)
+{
+    const struct env *e = envs_by_id(d, &desc->vifs[0].environment);
+
+    return (desc->kept || guest_has_fact(desc->options, FACT_SINGLE)) &&
+           !(e && e->migration.all_features);
+}
+
+struct levelling {
+    struct hv_description *desc;
+    void (*then)(void *arg);
+    void *arg;
+};
+
+static void on_level(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct levelling l = *(struct levelling *)arg;
+    struct hv_offer offer;
+
+    free(arg);
+    if (!err && !hv_offer_decode(&offer, body, len))
+        (void)hv_level_write(l.desc->options, HV_OPTIONS_MAX, offer.most.xen ? &offer.most : NULL);
+    l.then(l.arg);
+}
+
+/* Only its maker knows a visitor's level. It also knows first whether a new environment wants one.
+ * A visitor that has migrated here has brought its level along. */
+void places_level(struct daemon *d, struct hv_description *desc, const struct vi_id *maker,
+                  void (*then)(void *arg), void *arg)
+{
+    const struct vi_id *env = &desc->vifs[0].environment;
+    bool is_levelled = places_is_levelled(d, desc), visits = desc->home[0];
+    struct hv_cpu level = survey(d, 0).level;
+
+    if (!is_levelled || !visits || !hv_option(desc->options, HV_OPTION_LEVEL))
+        (void)hv_level_write(desc->options, HV_OPTIONS_MAX, is_levelled ? &level : NULL);
+
+    bool has_other_maker = !vi_id_is_zero(maker) && !vi_id_equal(maker, &d->me.id);
+    bool asks = is_levelled && has_other_maker && (visits || d->places->level.xen);
+    struct levelling *l = asks ? malloc(sizeof *l) : NULL;
+    if (l)
+        *l = (struct levelling){desc, then, arg};
+    if (l &&
+        !calls_ask(d->calls, daemon_now(), maker, CALL_CPU, env->b, sizeof env->b, on_level, l))
+        return;
+
+    free(l);
+    then(arg);
+}
+
+void places_warn_of_hidden(struct daemon *d, const struct env *e, struct objections *found)
+{
+    struct hv_cpu level = survey(d, 0).level, best = host_machine(d)->offer.fresh;
+    char names[160] = "";
+    struct gossip_round r;
+    struct vi_id id;
+
+    gossip_round(d->gossip, 0, &r);
+    for (uint64_t digest; next_member(d, &r, &id, &digest);) {
+        const struct hv_offer *offer = known(d, digest);
+        if (offer && !memcmp(offer->fresh.vendor, best.vendor, sizeof best.vendor))
+            for (unsigned i = 0; i < HV_CPU_WORDS; i++)
+                best.words[i] |= offer->fresh.words[i];
+    }
+
+    if (!e->migration.all_features && hv_cpu_exceeds(&best, &level, names, sizeof names) &&
+        names[0])
+        objections_warn(found,
+                        "so that every host can take them, new guests don't see %s. `violin env "
+                        "migration %s --all-cpu-features yes` ends that at their next start",
+                        names, e->def.name);
 }
 
 /* ---- does a guest suit a host? ---- */
@@ -208,11 +362,28 @@ const char *places_unsuited(void *arg, const struct vi_id *guest, const struct v
     return NULL;
 }
 
-bool places_suits_new(struct daemon *d, const struct vi_id *from, const struct vi_id *to, char *why,
-                      size_t cap)
+bool places_suits_new(struct daemon *d, const struct vi_id *from, const struct vi_id *to,
+                      bool is_levelled, char *why, size_t cap)
 {
     struct other a = look_at(d, from), b = look_at(d, to);
-    return !a.offer || suits(&a.offer->fresh, &b, why, cap);
+    struct hv_cpu guest = a.offer ? a.offer->fresh : (struct hv_cpu){0};
+
+    if (is_levelled)
+        hv_cpu_narrow(&guest, &d->places->level);
+    return suits(&guest, &b, why, cap);
+}
+
+bool places_is_stuck(struct daemon *d, const struct hv_guest *g, char *why, size_t cap)
+{
+    bool has_others = false;
+    struct gossip_round r;
+    struct vi_id id;
+
+    gossip_round(d->gossip, 0, &r);
+    for (uint64_t digest; next_member(d, &r, &id, &digest); has_others = true)
+        if (suits(&g->cpu, &(struct other){.offer = known(d, digest)}, why, cap))
+            return false;
+    return has_others;
 }
 
 /* ---- nodes that are made abroad ---- */

@@ -33,6 +33,8 @@ struct places {
         struct hv_offer offer;
     } offers[PLACES_OFFERS]; /* of other hosts */
     unsigned next_offer;
+    struct hv_cpu level; /* as stored; `xen` is 0 if that is all that this host offers */
+    bool has_read_level;
     struct refusal {
         struct vi_id guest, host;
         vi_time until;

@@ -123,8 +123,9 @@ struct places *places_new(void);
 /* ---- cpus.c: where a guest can run, by its CPU features and Xen's version ---- */
 /* What this host offers guests, for its summary; 0: not known yet. */
 uint64_t places_cpu_digest(struct daemon *d);
-/* Answers CALL_CPU: the same in full. */
-int places_cpu_answer(struct daemon *d, uint8_t *out);
+/* Answers CALL_CPU: the same in full. A question with an environment's id is answered with the
+ * level of its guests as `most`, which is empty if they have none. */
+int places_cpu_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 void places_cpu_turn(struct daemon *d, vi_time now);
 /* That host has refused the guest for a reason that only an operator can remove. For a while, or
  * until it is forgotten, places_unsuited() says so, and the policy chooses among the others. */
@@ -135,8 +136,21 @@ void places_forget_refusals(struct daemon *d);
 const char *places_unsuited(void *arg, const struct vi_id *guest, const struct vi_id *host,
                             bool *slow_clock);
 /* Could a guest that was made on `from` run on `to`? False: why has the reason. */
-bool places_suits_new(struct daemon *d, const struct vi_id *from, const struct vi_id *to, char *why,
-                      size_t cap);
+bool places_suits_new(struct daemon *d, const struct vi_id *from, const struct vi_id *to,
+                      bool is_levelled, char *why, size_t cap);
+
+/* Can no other member run this guest? Then why has the reason of one. */
+bool places_is_stuck(struct daemon *d, const struct hv_guest *g, char *why, size_t cap);
+
+/* Has Violin made this guest, and is it to see only what all hosts of its home have? */
+bool places_is_levelled(struct daemon *d, const struct hv_description *desc);
+/* Gives such a guest that is about to start its HV_OPTION_LEVEL, and calls `then`, perhaps at once.
+ * `maker` is the host that has ordered it, or zero. */
+void places_level(struct daemon *d, struct hv_description *desc, const struct vi_id *maker,
+                  void (*then)(void *arg), void *arg);
+/* Names the features that new guests of the environment won't see. */
+struct objections;
+void places_warn_of_hidden(struct daemon *d, const struct env *e, struct objections *found);
 
 /* Could a node that is made on a host of another domain migrate to a host of this one? `cpu` is
  * that host's digest. Returns 0, VI_EUNSUPPORTED with why, or VI_EAGAIN while that host is asked.

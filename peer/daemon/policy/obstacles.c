@@ -21,9 +21,15 @@ void policy_write_obstacles(struct daemon *d, struct vi_writer *w, const struct 
     struct obstacles all = g->obstacles;
     const struct host_pin *pin = host_pinned(d, &g->uuid, g->name);
     struct obstacle o;
+    char why[POLICY_REASON];
 
     if (pin)
         obstacles_add(&all, pin->remedy, "%s", pin->why);
+    if (places_is_stuck(d, g, why, sizeof why))
+        obstacles_add(&all,
+                      "stop it, and start it on the oldest host, or hide features with `cpuid`. "
+                      "A guest that Violin has made only needs to stop and start",
+                      "no other host can take it: %s", why);
 
     put_array(w, "obstacles");
     for (unsigned i = 0; obstacles_at(&all, i, &o); i++)

@@ -766,11 +766,15 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     put_uint(w, "weight", g->weight);
     policy_write_guarantees(d, w, g);
     put_uint(w, "cap", g->cap);
-    put_bool(w, "movable", e && g->movable);
+    char unsuited[POLICY_REASON];
+    bool is_stuck = places_is_stuck(d, g, unsuited, sizeof unsuited);
+    put_bool(w, "movable", e && g->movable && !is_stuck);
     if (!e)
         write_unmanaged(d, w, g);
     else if (!g->movable)
         put_text(w, "why_not", g->why_not);
+    else if (is_stuck)
+        put_text(w, "why_not", "no other host's CPU and Xen suit it");
     policy_write_obstacles(d, w, g);
     if (cpu) {
         put_number(w, "cpu_pct", v.used_pct);

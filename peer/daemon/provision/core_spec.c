@@ -277,7 +277,7 @@ static int describe(const struct provision_spec *s, const struct vi_id *job,
     if (s->cluster)
         (void)guest_add_fact(d->options, FACT_CLUSTER);
     if (number == SINGLE)
-        return 0;
+        return guest_add_fact(d->options, FACT_SINGLE) ? 0 : VI_EFULL;
 
     d->kept = true;
     n = hv_description_encode(d, encoded, sizeof encoded);

@@ -418,11 +418,21 @@ static void on_created(void *arg, int err, const char *detail, uint32_t domid, u
     ended(arg, err, detail);
 }
 
-static int build(struct operation *o)
+static void on_levelled(void *arg)
 {
+    struct operation *o = arg;
     const struct kept_guest *g = o->kept ? keeper_find(o->d->keeper, &o->guest) : NULL;
     bool promised = !g || g->is.origin == ORIGIN_MADE || keeper_fails_over(g);
-    return host_create(o->d, &o->desc, promised, on_created, o);
+    int err = host_create(o->d, &o->desc, promised, on_created, o);
+
+    if (err)
+        ended(o, err, "this host's hypervisor can't be reached");
+}
+
+static int build(struct operation *o)
+{
+    places_level(o->d, &o->desc, &o->maker, on_levelled, o);
+    return 0;
 }
 
 static void on_disks_there(void *arg, int err, const char *detail)
@@ -495,6 +505,8 @@ void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx)
     }
 
     o.disks = g->is.disks;
+    if (host_guest_home(d, &fx->guest))
+        o.maker = g->is.maker;
     if (fx->falls_back && guest_described(&g->is, &edited) && guest_fallback(&edited, &o.desc))
         operate(&o, NULL, 0);
     else

@@ -25,7 +25,7 @@ struct making {
     bool look;  /* only compares the guests with the order */
     bool add;   /* the environment exists already; with `look`: the order is being applied */
     bool check; /* only checks the order */
-    bool head, strict;
+    bool head, strict, all_features;
     bool chooses_type; /* of a cloud guest, once its image is found */
     unsigned first, guests, shares, priority;
     uint64_t run_time_s; /* or ENV_RUN_TIME_STAYS */
@@ -297,13 +297,14 @@ static bool read_params(struct making *m)
     m->check = rpc_flag(call, "check");
     m->shares = (unsigned)rpc_number_or(call, "shares", 100);
     m->strict = rpc_flag(call, "strict");
+    m->all_features = rpc_flag(call, "all_cpu_features");
     m->spec.spread = rpc_flag(call, "spread");
     m->priority = (unsigned)rpc_number_or(call, "priority", ENV_PRIORITY);
     if (check_spec(m, why, sizeof why))
         return rpc_refuse(call, VI_EINVAL, "%s", why);
 
     bool changes_env = m->spec.spread || m->allowed.n || (!m->add && m->priority != ENV_PRIORITY) ||
-                       m->run_time_s != ENV_RUN_TIME_STAYS;
+                       m->run_time_s != ENV_RUN_TIME_STAYS || m->all_features;
     if (changes_env && !m->look && net_check_operate(m->d, why, sizeof why))
         return rpc_refuse(call, VI_EAUTH, "%s", why);
     return read_rules(m) && provision_read_host(m->d, call, m->head, &m->head_host) &&
@@ -378,6 +379,10 @@ static void begin(struct making *m)
     snprintf(m->spec.gateway, sizeof m->spec.gateway, "%.15s", m->seed.gateway);
     if (!err && !m->look) /* first, so that other domains get it with the environment */
         err = envs_set_run_time(m->d, envs_by_id(m->d, &e->def.id), m->run_time_s, why, sizeof why);
+    if (!err && !m->look && m->all_features)
+        err = envs_show_all_features(m->d, envs_by_id(m->d, &e->def.id), why, sizeof why);
+    if (!err && !m->look)
+        places_warn_of_hidden(m->d, e, &m->found);
     if (!err && !m->look)
         err = federation_allow_all(m->d, m->name, &m->allowed, why, sizeof why);
     if (!err)
@@ -651,7 +656,10 @@ static bool complete(struct making *m)
 static void describe_single(struct making *m)
 {
     struct provision_single one = {.found = m->found, .only_checks = m->check};
+    const struct env *e = envs_by_id(m->d, &m->env);
 
+    if (e)
+        places_warn_of_hidden(m->d, e, &one.found);
     vi_rng_id(&m->d->rng, &m->job);
     provision_disks_of_spec(&m->spec, &one.disks);
     const char *fault = provision_describe_single(&m->spec, &m->job, &m->env, m->guest, &one.guest)

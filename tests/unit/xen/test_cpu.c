@@ -69,6 +69,39 @@ static void test_missing_features(void **unused)
     }
 }
 
+/* An EPYC Rome and a Milan each have something that the other lacks. */
+static void test_a_level_suits_all(void **unused)
+{
+    struct hv_cpu rome = some_cpu(), milan = some_cpu(), other = {.vendor = {1}}, read;
+    char options[HV_LEVEL_TEXT + 32] = "a=b\n";
+    (void)unused;
+    rome.words[18] = 6; /* TSA_SQ_NO and TSA_L1_NO */
+    set(&milan, XEN_X86_FEATURE_VAES);
+    set(&milan, XEN_X86_FEATURE_MD_CLEAR);
+    milan.leaves[1]++;
+    assert_false(suits(&rome, &milan));
+    assert_non_null(strstr(why, "`cpuid=no-tsa-sq-no,no-tsa-l1-no`, and restart the guest"));
+
+    struct hv_cpu level = rome, guest = milan;
+    hv_cpu_narrow(&level, &milan);
+    hv_cpu_narrow(&level, &other);
+    assert_true(hv_level_write(options, sizeof options, &milan));
+    assert_true(hv_level_write(options, sizeof options, &level));
+    assert_true(hv_level_read(strstr(options, HV_OPTION_LEVEL) + strlen(HV_OPTION_LEVEL), &read));
+    assert_true(hv_cpu_exceeds(&guest, &read, why, sizeof why));
+    assert_string_equal(why, "VAES");
+
+    hv_cpu_narrow(&guest, &read);
+    assert_true(suits(&guest, &rome) && suits(&guest, &milan) && suits(&level, &milan));
+    assert_true(guest.words[5] == rome.words[5] && guest.words[9] == milan.words[9]);
+
+    uint32_t reg[4] = {9, 9, 9, 9};
+    hv_cpu_put_leaf(&guest, 7, 0, reg);
+    hv_cpu_take_leaf(&milan, 7, 0, reg);
+    assert_memory_equal(&milan, &guest, sizeof guest);
+    assert_false(hv_level_read("AAAA\n", &read) || hv_level_read("", &read));
+}
+
 /* Xen gives these to every guest, or lets them follow the host; and bits without a name are copies
  * of others. */
 static void test_what_never_matters(void **unused)
@@ -298,6 +331,7 @@ int main(void)
         cmocka_unit_test(test_every_feature_has_a_source),
         cmocka_unit_test(test_taken_from_xen),
         cmocka_unit_test(test_upgrade),
+        cmocka_unit_test(test_a_level_suits_all),
         cmocka_unit_test(test_clock),
         cmocka_unit_test(test_offer),
         cmocka_unit_test(test_offer_of_a_later_release),

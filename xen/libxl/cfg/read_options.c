@@ -373,11 +373,12 @@ static bool read_words(struct cfg_reading *r, const struct cfg_setting *s)
         strcpy(name, s->key);
 
     const struct option *o = option_named(NULL, name);
-    if (o && o->form != OPTION_WORDS && strcmp(name, "mca_caps") != 0)
+    bool is_cpuid = o && o->form == OPTION_CPUID;
+    if (o && o->form != OPTION_WORDS && !is_cpuid && strcmp(name, "mca_caps") != 0)
         return !cfg_take_as(r, s->key, false);
 
     for (unsigned i = 0; i < s->n; i++)
-        if (!vi_text_item(words, sizeof words, ",", "%s", s->item[i].text))
+        if (!vi_text_item(words, sizeof words, is_cpuid ? ";" : ",", "%s", s->item[i].text))
             return cfg_refuse(r->found, s->line, "`%s` is too long", s->key);
     return cfg_add_option(r, (struct cfg_device){.line = s->line}, name, words);
 }

@@ -108,10 +108,11 @@ static void add_list(char *out, const struct option *o, char *value)
 {
     const char *ending = vi_text_ending(o->name, "_list");
     bool of_cpus = o->form == OPTION_CPUS;
+    const char *separator = of_cpus ? "/" : o->form == OPTION_CPUID ? ";" : ",";
 
     ADD(out, "%.*s = [", ending ? (int)(ending - o->name) : CFG_KEY, o->name);
     for (const char *between = ""; value;) {
-        const char *item = strsep(&value, of_cpus ? "/" : ",");
+        const char *item = strsep(&value, separator);
         const char *times = of_cpus ? strchr(item, 'x') : NULL;
 
         for (unsigned long n = times ? strtoul(item, NULL, 10) : 1; n > 0; n--, between = ", ")
@@ -138,8 +139,9 @@ static const char *spelling_of(const char *name, char *value)
 static void add_option(char *out, const struct option *o, char *value)
 {
     unsigned long long n = strtoull(value, NULL, 10);
+    bool has_leaves = o->form == OPTION_CPUID && strchr(value, ':');
 
-    if (o->form == OPTION_WORDS || o->form == OPTION_CPUS)
+    if (o->form == OPTION_WORDS || o->form == OPTION_CPUS || has_leaves)
         add_list(out, o, value);
     else if (!strcmp(o->name, "rtc_timeoffset"))
         ADD(out, "%s = \"%d\"\n", o->name, (int32_t)n);

@@ -51,7 +51,7 @@ bool env_differs_in(const struct env_differences *d, const char *key)
 bool env_migration_differs(const struct env_differences *d)
 {
     return env_differs_in(d, "max-pause") || env_differs_in(d, "packing") ||
-           env_differs_in(d, "sharing");
+           env_differs_in(d, "sharing") || env_differs_in(d, "all-cpu-features");
 }
 
 bool env_protection_differs(const struct env_differences *d)

@@ -182,6 +182,7 @@ void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add
         P_TEXT_IF(f->type[0], "type", f->type),
         P_NUMBER_IF(f->priority != ENVFILE_UNSAID, "priority", f->priority),
         P_RUN_TIME(f),
+        P_FLAG("all_cpu_features", f->all_features == 1),
         P_FLAG("spread", f->spread),
         P_FLAG("check", check),
         P_TEXT("name", f->name),
@@ -258,7 +259,8 @@ static int do_create(struct cli_client *c, struct args *a)
     if (!a->guests && !a->head && !a->type && !a->kernel && !a->ramdisk && !a->n_disks &&
         !a->memory && !a->max_memory && !a->vcpus && !a->weight && !a->append && !a->network &&
         !a->on_poweroff && !a->on_reboot && !a->on_crash && !a->spread && !a->cloud &&
-        !has_other_lists && !a->user_data && !a->gateway && !a->cdrom && !a->firmware)
+        !has_other_lists && !a->user_data && !a->gateway && !a->cdrom && !a->firmware &&
+        !a->all_features)
         return create_empty(c, a, allow);
     if (a->bridge)
         return cli_usage("`--bridge` takes guests that exist. For new ones, first use `violin env "
@@ -401,6 +403,10 @@ static const struct cli_option create_options[] = {
               "Memory to which a guest can grow; the default is twice its memory for pvh, and its "
               "memory for hvm and cloud images."),
     CLI_VALUE("vcpus", 0, "N", vcpus, "CPUs of each guest; the default is 1."),
+    CLI_CHOICE("all-cpu-features", 0, "yes|no", all_features,
+               "Whether the guests see all CPU features of their host, which may keep them there. "
+               "The default is no: they see those that all hosts of the domain have.",
+               "yes no"),
     CLI_VALUE("weight", 0, "N", weight, "Scheduler weight of each guest; the default is 256."),
     CLI_VALUE("append", 0, "TEXT", append, "The kernel's command line."),
     CLI_VALUE("network", 0, "NET", network,

@@ -31,6 +31,7 @@ static const struct cli_field env_show_fields[] = {
     {"max_pause_s", "max-pause in s", CLI_TEXT},
     {"packing", "packing", CLI_YESNO},
     {"sharing", "sharing", CLI_YESNO},
+    {"all_cpu_features", "all-cpu-features", CLI_YESNO},
     {"bridge", "bridge", CLI_TEXT},
     {"vif", "line for its guests", CLI_TEXT},
     {"hosts", "hosts", CLI_TEXT},

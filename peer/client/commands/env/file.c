@@ -83,6 +83,7 @@ static const struct key {
     {"run-time", RUN_TIME, AT(run_time_s), .least = 0, .most = 365 * 86400, .part = OF_ENV},
     {"packing", SWITCH, AT(packing), .part = OF_ENV},
     {"sharing", SWITCH, AT(sharing), .part = OF_ENV},
+    {"all-cpu-features", SWITCH, AT(all_features), .part = OF_ENV},
     {"protect", WORD, AT(protect), .words = "no|yes|disks", .part = OF_ENV},
     {"witnesses", WORD, AT(witnesses), .words = "3|5", .part = OF_ENV},
     {"lock", SWITCH, AT(lock), .part = OF_ENV},
@@ -110,7 +111,7 @@ void envfile_defaults(struct envfile *f)
     f->weight = 256;
     f->shares = 100;
     f->priority = f->min_memory = f->max_pause_ms = f->packing = f->sharing = ENVFILE_UNSAID;
-    f->bandwidth = f->run_time_s = f->lock = f->replicate = ENVFILE_UNSAID;
+    f->bandwidth = f->run_time_s = f->lock = f->replicate = f->all_features = ENVFILE_UNSAID;
     f->replica_every_s = f->replica_quota = f->replica_checks = ENVFILE_UNSAID;
 }
 

@@ -32,7 +32,7 @@
  *   witnesses = 3              3 or 5
  *   min-memory = 128           MiB down to which guests lend; it stays if it is left out
  *   max-pause = 0.5            seconds, or 300ms; this and the next two stay if they are left out
- *   packing = yes              yes or no; so is sharing
+ *   packing = yes              yes or no; so are sharing and all-cpu-features
  *
  * These stay as they are if they are left out. file_guests.h has those that name guests.
  *
@@ -85,7 +85,7 @@ struct envfile {
     uint64_t guests, memory, max_memory, vcpus, weight, shares; /* max_memory 0: the default */
     uint64_t priority;                                          /* or ENVFILE_UNSAID */
     uint64_t min_memory, max_pause_ms, packing, sharing;        /* the same */
-    uint64_t run_time_s;                                        /* the same */
+    uint64_t run_time_s, all_features;                          /* the same */
     bool head, strict, spread, memory_said, spread_said;
     char protect[ENVFILE_TEXT], witnesses[ENVFILE_TEXT]; /* "": the file doesn't say it */
     char head_host[ENVFILE_TEXT], allow[ENVFILE_ALLOW];

@@ -4,11 +4,12 @@
 
 int cli_set_migration(struct cli_client *c, const struct envfile *f, msgpack_object *r)
 {
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("name", f->name),
-                   P_NUMBER_IF(f->max_pause_ms != ENVFILE_UNSAID, "max_pause_ms", f->max_pause_ms),
-                   P_NUMBER_IF(f->packing != ENVFILE_UNSAID, "packing", f->packing),
-                   P_NUMBER_IF(f->sharing != ENVFILE_UNSAID, "sharing", f->sharing));
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT("name", f->name),
+        P_NUMBER_IF(f->max_pause_ms != ENVFILE_UNSAID, "max_pause_ms", f->max_pause_ms),
+        P_NUMBER_IF(f->all_features != ENVFILE_UNSAID, "all_cpu_features", f->all_features),
+        P_NUMBER_IF(f->packing != ENVFILE_UNSAID, "packing", f->packing),
+        P_NUMBER_IF(f->sharing != ENVFILE_UNSAID, "sharing", f->sharing));
     return cli_call(c, "env.migration", p, r);
 }
 
@@ -21,6 +22,8 @@ static void print_settings(const msgpack_object *env)
         printf("max-pause  as each host's violin.conf says\n");
     printf("packing    %s\n", cli_is_true(env, "packing") ? "yes" : "no");
     printf("sharing    %s\n", cli_is_true(env, "sharing") ? "yes" : "no");
+    if (cli_is_true(env, "all_cpu_features"))
+        printf("Its guests start with all CPU features of their hosts.\n");
 }
 
 static int do_migration(struct cli_client *c, struct args *a)
@@ -31,7 +34,7 @@ static int do_migration(struct cli_client *c, struct args *a)
     if (err)
         return err;
 
-    err = a->max_pause || a->packing || a->sharing
+    err = a->max_pause || a->packing || a->sharing || a->all_features
               ? cli_set_migration(c, &f, &r)
               : cli_call(c, "env.show", CLI_PARAM("name", f.name), &r);
     if (!err && a->json)
@@ -52,6 +55,11 @@ static const struct cli_option options[] = {
                "Whether pages and blocks that the other host has already may be left out "
                "(deduplication); the default is yes.",
                "yes no"),
+    CLI_CHOICE(
+        "all-cpu-features", 0, "yes|no", all_features,
+        "Whether guests that Violin makes see all CPU features of their host, from their "
+        "next start on. The default is no: they see those that all hosts of the domain have.",
+        "yes no"),
     {0}};
 
 const struct cli_command cli_env_migration_commands[] = {

@@ -26,6 +26,7 @@ struct env_present *env_present_new(const char *name)
     f->priority = USUAL_PRIORITY;
     f->min_memory = f->max_pause_ms = f->bandwidth = f->run_time_s = f->lock = f->replicate = 0;
     f->packing = f->sharing = 1;
+    f->all_features = 0;
     return p;
 }
 
@@ -186,6 +187,7 @@ static void take_settings(struct envfile *f, const msgpack_object *env)
     f->min_memory = (uint64_t)cli_get_number(env, "min_mib", 0);
     f->run_time_s = (uint64_t)cli_get_number(env, "run_time_s", 0);
     f->max_pause_ms = (uint64_t)lround(cli_get_number(env, "max_pause_s", 0) * 1000);
+    f->all_features = cli_is_true(env, "all_cpu_features");
     f->packing = !cli_get(env, "packing") || cli_is_true(env, "packing");
     f->sharing = !cli_get(env, "sharing") || cli_is_true(env, "sharing");
 

@@ -11,6 +11,7 @@
 #include "xen/libxl/cfg/cfg.h"
 #include "xen/libxl/options.h"
 
+#define BITS "xxx0xxxxxxxxxxxxxxxxxxxxxxxxxk1x"
 #define CPUS 8
 #define BASE                                                                                       \
     "name='a'; type='hvm'; memory=64; vcpus=2; uuid='ab000000-0000-0000-0000-000000000000'\r\n"
@@ -38,6 +39,9 @@ static const struct {
     {"firmware = 'uefi'; bios = 'seabios'", "bios=ovmf\n"},
     {"firmware = 'bios'; bios = 'OVMF'", "bios=ovmf\n"},
     {"stdvga = 1; vga = 'none'; altp2m = 1", "vga=none\naltp2m=mixed\n"},
+    {"cpuid = 'host,avx512f=0,sse4.2=0,mds-no=0'", "cpuid=host,avx512f=0,sse4.2=0,mds-no=0\n"},
+    {"cpuid = ['1:ecx=" BITS ",edx=" BITS "', '7,0:ebx=" BITS "']",
+     "cpuid=1:ecx=" BITS ",edx=" BITS ";7,0:ebx=" BITS "\n"},
     {"cpuid = 'host'; e820_host = 1", ""},
     {"vif = ['mac=0:16:3e:0:0:1, type=netfront, model=e1000']", "vif0.model=e1000\n"},
     {"vif = ['" MAC ",untrusted']", "vif0.trusted=0\n"},

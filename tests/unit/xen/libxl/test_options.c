@@ -5,6 +5,7 @@
 #include <string.h>
 #include <libxl.h>
 
+#include "peer/base/rng.h"
 #include "tests/unit/unit.h"
 #include "xen/libxl/options.h"
 
@@ -221,6 +222,45 @@ static void test_several_environments(void **unused)
     free(json);
     d = guest(HV_PVH, "vif=other\n");
     assert_null(options_give(&d, CPUS, why, sizeof why));
+}
+
+/* What libxl makes of names comes back as bits, and means the same. */
+static void test_cpuid(void **unused)
+{
+    static const char *const bad[] = {"",
+                                      "host",
+                                      "host,avx",
+                                      "host,nothing=0",
+                                      "hosts,avx=0",
+                                      "1:e",
+                                      "1:ecx=01",
+                                      "7,:ebx=x",
+                                      "1:efx=xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx",
+                                      "1:ecx=xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx",
+                                      "4294967295:ecx=xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx"};
+    char text[HV_OPTIONS_MAX], changed[HV_OPTIONS_MAX];
+    json_t *named = option_cpuid_json("host,avx512f=0,mds-no=0");
+
+    (void)unused;
+    assert_true(option_cpuid_text(named, text, sizeof text));
+    assert_string_equal(text, "0x7,0:ebx=xxxxxxxxxxxxxxx0xxxxxxxxxxxxxxxx;host,mds-no=0");
+    json_t *back = option_cpuid_json(text);
+    assert_true(json_equal(named, back));
+    json_decref(named);
+    json_decref(back);
+
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+        assert_null(option_cpuid_json(bad[i]));
+
+    struct vi_rng rng;
+    vi_rng_seed(&rng, 1);
+    for (unsigned i = 0; i < 500; i++) {
+        strcpy(changed, text);
+        changed[vi_rng_below(&rng, (uint32_t)strlen(text))] = "01xk,;:=eah"[vi_rng_below(&rng, 12)];
+        json_t *read = option_cpuid_json(changed);
+        assert_true(!read || option_cpuid_text(read, changed, sizeof changed));
+        json_decref(read);
+    }
 }
 
 /* Each of these is refused, by this name. */
@@ -473,6 +513,7 @@ int main(void)
                                        cmocka_unit_test(test_read),
                                        cmocka_unit_test(test_several_environments),
                                        cmocka_unit_test(test_refused),
+                                       cmocka_unit_test(test_cpuid),
                                        cmocka_unit_test(test_interface_names),
                                        cmocka_unit_test(test_too_many),
                                        cmocka_unit_test(test_hostile),
