@@ -156,7 +156,8 @@ struct datapath_path {
     unsigned bytes; /* UDP payload of a datagram */
     /* gso: segmentation offload is used; found: the search for the size has ended */
     bool gso, found;
-    unsigned ports; /* further source ports that reach the peer */
+    unsigned ports;                 /* further source ports that reach the peer */
+    unsigned lossy_ports, loss_pct; /* those that were left for their loss, and the worst loss */
     enum noise_cipher cipher;
 };
 /* Returns false if there is no session with this peer. */

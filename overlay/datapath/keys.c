@@ -308,6 +308,8 @@ bool datapath_path(struct datapath *d, const struct vi_id *peer, struct datapath
         out->ports = (unsigned)__builtin_popcount(route_ports(r));
         out->cipher = r->s->keys.cipher;
         pthread_mutex_lock(&p->lock);
+        out->lossy_ports = (unsigned)__builtin_popcount(p->spread.lossy);
+        out->loss_pct = spread_loss_pct(&p->spread);
         out->found =
             d->cfg.path_bytes || p->pmtu.raise_at != VI_NEVER || p->pmtu.size == p->pmtu.most;
         pthread_mutex_unlock(&p->lock);

@@ -3,6 +3,9 @@
 
 #include "peer/base/assert.h"
 
+#define SUSPECT 4            /* lost probes more than chance explains */
+#define WATCHED (2 * VI_SEC) /* between the probes of a lossy port */
+
 void spread_reset(struct spread *s, unsigned n)
 {
     VI_ASSERT(n <= DATAPATH_PORTS);
@@ -63,14 +66,52 @@ unsigned spread_asker(const struct spread *s, uint32_t id)
     return SPREAD_MAIN;
 }
 
+static unsigned losses(const struct spread *s, unsigned port)
+{
+    return (unsigned)__builtin_popcount(s->port[port].lost);
+}
+
+/* What the best quarter of the working ports lose at most. All share that, as on a full link, and
+ * answers that are lost or late. */
+static unsigned usual_losses(const struct spread *s)
+{
+    unsigned quarter = ((unsigned)__builtin_popcount(s->working) + 3) / 4, most = 0;
+
+    for (;; most++) {
+        unsigned n = 0;
+        for (unsigned i = 1; i <= s->n; i++)
+            n += s->working & spread_bit(i) && losses(s, i) <= most;
+        if (n >= quarter)
+            return most;
+    }
+}
+
 void spread_answered(struct spread *s, vi_time now, unsigned port, bool unchanged)
 {
     VI_ASSERT(port != SPREAD_MAIN && port <= s->n);
-    s->port[port] = (struct spread_port){.at = now + (unchanged ? SPREAD_CONFIRM : SPREAD_RARELY)};
-    if (unchanged)
-        s->working |= spread_bit(port);
-    else
-        s->working &= ~spread_bit(port);
+    struct spread_port *p = &s->port[port];
+    uint32_t bit = spread_bit(port), lost = p->lost;
+
+    for (unsigned i = 1; i < p->tries; i++)
+        lost = lost << 1 | 1;
+    *p = (struct spread_port){.lost = lost << 1};
+
+    unsigned usual = usual_losses(s);
+    bool is_lossy =
+        s->lossy & bit ? losses(s, port) > usual + 1 : losses(s, port) >= 2 * usual + SUSPECT;
+    s->lossy = is_lossy ? s->lossy | bit : s->lossy & ~bit;
+    s->working = unchanged && !is_lossy ? s->working | bit : s->working & ~bit;
+    p->at = now + (!unchanged ? SPREAD_RARELY : is_lossy ? WATCHED : SPREAD_CONFIRM);
+}
+
+unsigned spread_loss_pct(const struct spread *s)
+{
+    unsigned most = 0;
+
+    for (unsigned i = 1; i <= s->n; i++)
+        if (s->lossy & spread_bit(i) && losses(s, i) > most)
+            most = losses(s, i);
+    return 100 * most / SPREAD_HISTORY;
 }
 
 vi_time spread_deadline(const struct spread *s, vi_time now)

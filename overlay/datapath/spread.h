@@ -7,7 +7,8 @@
  *
  * A port is used once its probe has arrived with address and port unchanged, which rules out NATs.
  * While flows use it, it is probed again and again. After SPREAD_TRIES probes without an answer its
- * flows take other ports, or the main one. */
+ * flows take other ports, or the main one. They also leave a port that loses many more probes than
+ * the others, until it has stopped that. */
 #ifndef OVERLAY_SPREAD_H
 #define OVERLAY_SPREAD_H
 
@@ -19,6 +20,7 @@
 #define SPREAD_TRIES   4
 #define SPREAD_RETRY   VI_SEC /* for a port that has failed; it doubles */
 #define SPREAD_RARELY  (32 * VI_SEC)
+#define SPREAD_HISTORY 32 /* probes of a port whose loss is counted */
 
 /* Sets of ports have one bit for each. */
 static inline uint32_t spread_bit(unsigned port)
@@ -29,6 +31,7 @@ static inline uint32_t spread_bit(unsigned port)
 struct spread {
     unsigned n;
     uint32_t working;
+    uint32_t lossy;   /* these answer, but don't count as working */
     uint32_t doubted; /* these are to be confirmed */
     uint32_t round;
     struct spread_port {
@@ -36,6 +39,7 @@ struct spread {
         unsigned tries;
         vi_time at; /* no probe is sent before */
         vi_time rest;
+        uint32_t lost; /* a bit for each probe up to the latest answer, which is the lowest */
     } port[DATAPATH_PORTS + 1];
 };
 
@@ -49,6 +53,8 @@ bool spread_poll(struct spread *s, vi_time now, unsigned *port, uint32_t *id);
 unsigned spread_asker(const struct spread *s, uint32_t id);
 /* `unchanged`: the peer has seen the address and the port from which the probe left. */
 void spread_answered(struct spread *s, vi_time now, unsigned port, bool unchanged);
+/* Of the worst port that was left for its loss; 0: there is none. */
+unsigned spread_loss_pct(const struct spread *s);
 vi_time spread_deadline(const struct spread *s, vi_time now);
 
 /* Returns the port for a flow. It changes only if that port fails or returns. */

@@ -30,6 +30,10 @@ void answers_datapath_write_env(struct daemon *d, struct vi_writer *w, const str
         put_bool(w, "found", p.found);
         put_bool(w, "gso", p.gso);
         put_uint(w, "source_ports", p.ports);
+        if (p.lossy_ports) {
+            put_uint(w, "lossy_ports", p.lossy_ports);
+            put_uint(w, "port_loss_pct", p.loss_pct);
+        }
         vi_close(w);
     }
     vi_close(w);

@@ -115,6 +115,13 @@ void cli_env_print(const struct args *a, const msgpack_object *env)
     cli_table_below(env, "attached", attached_fields);
     cli_table_below(env, "traffic", traffic_fields);
     cli_table_below(env, "paths", path_fields);
+    for (const msgpack_object *path = NULL; cli_each(cli_get(env, "paths"), &path);)
+        if (cli_get(path, "lossy_ports"))
+            cli_line(0,
+                     "Frames to %s avoid %.0f source ports, which lose up to %.0f %%: check the "
+                     "links of a bond on that way.",
+                     cli_text(path, "host"), cli_get_number(path, "lossy_ports", 0),
+                     cli_get_number(path, "port_loss_pct", 0));
     cli_print_numbers(cli_get(env, "counters"), "\nframes here: ");
 }
 

@@ -73,6 +73,35 @@ static void some_lost_probes_change_nothing(void **state)
     }
 }
 
+/* Each probe of the ports `bad` is lost with this chance. */
+static void play_lossy(vi_time lasts, uint32_t bad, unsigned pct)
+{
+    struct vi_rng rng;
+
+    vi_rng_seed(&rng, 1);
+    for (vi_time end = now + lasts; now < end;) {
+        uint32_t arrive = ALL;
+        for (unsigned port = 1; port <= DATAPATH_PORTS; port++)
+            arrive &= vi_rng_below(&rng, 100) < pct ? ~(bad & spread_bit(port)) : ALL;
+        play(SPREAD_TIMEOUT, ALL, arrive, true);
+    }
+}
+
+static void a_lossy_link_is_left_until_it_is_well(void **state)
+{
+    (void)state;
+    play_lossy(30 * VI_SEC, ODD, 30);
+    assert_int_equal(s.working, ALL & ~ODD);
+    assert_in_range(spread_loss_pct(&s), 20, 70);
+
+    play(2 * VI_MIN, ALL, ALL, true);
+    assert_int_equal(s.working, ALL);
+    assert_int_equal(spread_loss_pct(&s), 0);
+
+    play_lossy(VI_MIN, ALL, 5);
+    assert_true(__builtin_popcount(s.working) >= DATAPATH_PORTS * 3 / 4);
+}
+
 static void behind_a_nat_or_a_firewall_none_is_used(void **state)
 {
     const unsigned rarely = DATAPATH_PORTS * (VI_HOUR / SPREAD_RARELY + 6);
@@ -181,6 +210,7 @@ int main(void)
         cmocka_unit_test_setup(only_used_ports_are_probed_again, begin),
         cmocka_unit_test_setup(a_dead_link_loses_all_its_ports_and_gets_them_back, begin),
         cmocka_unit_test_setup(some_lost_probes_change_nothing, begin),
+        cmocka_unit_test_setup(a_lossy_link_is_left_until_it_is_well, begin),
         cmocka_unit_test_setup(behind_a_nat_or_a_firewall_none_is_used, begin),
         cmocka_unit_test_setup(an_answer_from_the_former_path_counts_for_nothing, begin),
         cmocka_unit_test_setup(only_the_flows_of_a_dead_port_move, begin),
