@@ -324,6 +324,9 @@ enum hv_setting {
     HV_SET_FREEZE,
     HV_SET_THAW,
     HV_SET_LEAVING, /* 0: it migrates, for HV_LEAVING_LASTS (xen/offer_keeper.h) */
+    /* 0: it is busy and talks, so a vCPU that wakes shall displace others at once. It is a lease of
+     * HV_TALKING_LASTS, for the whole host. */
+    HV_SET_TALKING,
     /* A cap in percent of one CPU, which hides the guest's own; 0 lifts it. It is a lease that ends
      * when the peer stops acting, and with the domain. It also ends when the guest must suspend,
      * shut down or freeze. VI_EAGAIN: it is doing that, for HV_AWAKE_LASTS at most. */
@@ -334,6 +337,7 @@ enum hv_setting {
 };
 
 #define HV_LEAVING_LASTS (3 * VI_SEC)
+#define HV_TALKING_LASTS (20 * VI_SEC)
 #define HV_AWAKE_LASTS   (60 * VI_SEC)
 
 enum hv_peer { HV_PEER_ACTS, HV_PEER_SILENT, HV_PEER_GONE };

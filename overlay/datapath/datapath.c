@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <sched.h>
+#include <sched.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,7 @@
 #include <unistd.h>
 
 #include "overlay/datapath/internal.h"
+#include "overlay/datapath/urgency.h"
 #include "overlay/datapath/udp.h"
 
 /* a value in epoll's data: lower ones are TAPs, and this and higher ones are the lanes' sockets */
@@ -183,9 +185,31 @@ static void batch(struct worker *w, const struct epoll_event *ev, int n)
         parcels_trim(&w->parcels);
 }
 
+/* Without the right, as in a container, the nice value has to do. */
+static void keep_urgency(struct urgency *u, vi_time now)
+{
+    struct timespec t;
+    if (!urgency_is_due(u, now) || clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t) ||
+        !urgency_look(u, now, t.tv_sec * VI_SEC + t.tv_nsec / 1000))
+        return;
+
+    (void)sched_setscheduler(0, u->is_urgent ? SCHED_FIFO : SCHED_OTHER,
+                             &(struct sched_param){.sched_priority = u->is_urgent});
+}
+
+static double urgent_share(const struct datapath *d)
+{
+    cpu_set_t allowed;
+    unsigned cpus =
+        sched_getaffinity(0, sizeof allowed, &allowed) ? d->threads : (unsigned)CPU_COUNT(&allowed);
+
+    return cpus < d->threads ? URGENCY_SHARE * cpus / d->threads : URGENCY_SHARE;
+}
+
 static void *run(void *arg)
 {
     struct worker *w = arg;
+    struct urgency urgency = {.share = urgent_share(w->d)};
     struct epoll_event ev[EVENTS];
     atomic_store(&w->tid, gettid());
     while (!atomic_load(&w->d->ending)) {
@@ -194,6 +218,8 @@ static void *run(void *arg)
         atomic_store(&w->epoch, atomic_load(&w->d->epoch));
         batch(w, ev, n < 0 ? 0 : n);
         atomic_store(&w->epoch, 0);
+        if (w->d->cfg.is_urgent)
+            keep_urgency(&urgency, w->now);
     }
     return NULL;
 }

@@ -87,6 +87,7 @@ struct datapath_config {
      * which are served first. */
     unsigned lanes;
     unsigned ports; /* further source ports, up to DATAPATH_PORTS; they need two lanes */
+    bool is_urgent; /* the threads take a real-time priority if they may: urgency.h */
     bool no_gso;    /* never use UDP_SEGMENT and UDP_GRO, even if datapath_selftest() allows it */
     bool no_vnet;   /* use no superframes and no unfinished checksums at the TAPs */
     /* The UDP payload of a datagram over IPv4, from 548 to 9251 bytes; over IPv6 it is 20 less. 0:

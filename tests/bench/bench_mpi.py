@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 """MPI programs between two guests: on a plain bridge, on the kernel's VXLAN, and on Violin.
 
-Each guest has one rank of Open MPI over TCP, and each host one CPU. Ranks spin while they wait. So a peer gets the
-highest priority and a short time slice, and runs at once, as in a dom0 with CPUs of its own. Xen's netback would add to
-every system.
+Each guest has one rank of Open MPI over TCP, and each host one CPU. Ranks spin while they wait. The peers have only the
+priority that the package gives them. Xen's netback would add to every system.
 
 netpipe-64, netpipe-4k, netpipe-1m: one way of a message of that size, by NetPIPE.
 short: a step of LAMMPS with 4,000 atoms and short forces.
@@ -13,12 +12,10 @@ pppm-1g: the same on links of 1 Gbit/s.
 All systems run in turn in each round. ROUNDS=5 and CASES=netpipe,short,pppm,pppm-1g choose less. BESIDE=PROGRAM adds
 another build of Violin, as the system `beside`."""
 import contextlib
-import ctypes
 import os
 import re
 import shutil
 import statistics
-import struct
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -36,7 +33,6 @@ ROUNDS = int(os.environ.get("ROUNDS") or 5)
 PROGRAMS = {"openmpi-bin": "mpirun.openmpi", "netpipe-openmpi": "NPopenmpi", "lammps": "lmp"}
 AIMS = {"pppm": 2.2, "pppm-1g": 1.25, "netpipe-1m": 4}  # times VXLAN
 MESSAGES = {64: "netpipe-64", 4096: "netpipe-4k", 1 << 20: "netpipe-1m"}
-SCHED_SETATTR, SLICE_NS = 314, 100_000
 
 BOX = """units lj
 atom_style {style}
@@ -107,13 +103,9 @@ def of_kernel(lab: Lab, kind: type, net: int, mtu: int) -> System:
     return System(lab, pair.ns, pair.plug())
 
 
-def favour(pid: int, cpu: int) -> None:
-    with contextlib.suppress(FileNotFoundError), open(f"/proc/{pid}/autogroup", "w") as group:
-        group.write("-20")  # With autogroups, a thread's priority counts only within its session.
+def pin(pid: int, cpu: int) -> None:
     for thread in map(int, os.listdir(f"/proc/{pid}/task")):
         os.sched_setaffinity(thread, {cpu})
-        attributes = struct.pack("IIQiIQQQ", 48, os.SCHED_OTHER, 0, -20, 0, SLICE_NS, 0, 0)
-        assert ctypes.CDLL(None).syscall(SCHED_SETATTR, thread, attributes, 0) == 0
 
 
 def of_violin(lab: Lab, name: str, net: int, hosts: list[Host]) -> System:
@@ -121,7 +113,7 @@ def of_violin(lab: Lab, name: str, net: int, hosts: list[Host]) -> System:
     guests = [End(f"{lab.prefix}g-{name}{i}", f"10.81.{net}.{i + 1}") for i in (0, 1)]
     for i, h in enumerate(hosts):
         lab.guest(h, f"{name}{i}", guests[i].ip, bridge)
-        favour(h.pid_of("peer-child"), i)
+        pin(h.pid_of("peer-child"), i)
 
     system = System(lab, [h.ns for h in hosts], guests)
     wait_for("the path's MTU is found", lambda: reaches(guests[0].ns, guests[1].ip)

@@ -71,3 +71,20 @@ def nodes_that_are_made_abroad_see_their_homes_features(world):
     must(world, world.home[0], "mode --domain auto")
     must(world, world.home[0], f"env create e --guests 2 --vcpus 4 --allow away {SMALL}")
     assert host_of(world, "e-1") in world.away and sees(world, "e-1") == 0
+
+
+@case
+def the_rate_limit_is_lifted_only_while_a_busy_guest_talks(world):
+    must(world, world.home[0], f"env create e --guests 1 {SMALL}")
+    host = host_of(world, "e-1")
+
+    def is_lifted_with(load):
+        host.sim(f"load e-1 {load}")
+        clock.sleep(30)
+        return "rate_limit_lifted" in call(host.socket, "status", {})["load"]
+
+    assert not is_lifted_with("cpu=100 sends=1 receives=1")
+    must(world, host, "mode auto")
+    assert is_lifted_with("cpu=100 sends=1 receives=1")
+    assert not is_lifted_with("cpu=100 sends=0 receives=0")
+    assert not is_lifted_with("cpu=1 sends=1 receives=1")

@@ -136,7 +136,8 @@ void backend_step_change(struct backend_op *op)
 {
     bool only_tells = op->setting == HV_SET_LIMIT || op->setting == HV_SET_LEAVING ||
                       op->setting == HV_SET_FREEZE || op->setting == HV_SET_THAW ||
-                      op->setting == HV_SET_PARKED || op->setting == HV_SET_SPREAD;
+                      op->setting == HV_SET_PARKED || op->setting == HV_SET_SPREAD ||
+                      op->setting == HV_SET_TALKING;
     enum hv_guest_state state;
     if (!backend_guest_state(op, &state, NULL) || (!only_tells && !backend_alone(op)))
         return;
@@ -162,6 +163,7 @@ void backend_step_change(struct backend_op *op)
         break;
     case HV_SET_PARKED: backend_park(op); break;
     case HV_SET_SPREAD: backend_pins_allow(op); break;
+    case HV_SET_TALKING: backend_lift_rate_limit(op); break;
     case HV_SET_LIMIT:
     case HV_SET_LEAVING: backend_offer_change(op); break;
     }

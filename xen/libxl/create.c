@@ -19,6 +19,10 @@
 #include "xen/libxl/affinity.h"
 #include "xen/libxl/internal.h"
 
+#define LARGE_KB    ((uint64_t)8 << 20) /* libxl takes about a second to build this */
+#define YIELD_MS    200
+#define YIELDS_MOST 300
+
 static bool being_created(const struct backend_op *op)
 {
     for (const struct backend_op *o = op->lx->ops; o; o = o->next)
@@ -100,6 +104,22 @@ static void created(struct backend_op *op)
     backend_finish(op, 0, "%s", "");
 }
 
+/* libxl builds a domain inside the agent's loop. A restore's helper reads on meanwhile, so the
+ * source may suspend its guest, which then waits for the build. A guest that leaves needs the loop
+ * to be suspended, so only its last round counts. */
+bool backend_build_waits(struct backend_op *op, uint64_t kb, backend_step *again)
+{
+    bool delays_one = false;
+
+    for (const struct backend_op *o = op->lx->ops; o; o = o->next)
+        delays_one |= o != op && (o->child_open || (o->rounds && o->wakes));
+    if (!delays_one || kb < LARGE_KB || op->yields++ >= YIELDS_MOST)
+        return false;
+
+    backend_queue_after(op, YIELD_MS, again);
+    return true;
+}
+
 void backend_make_then(struct backend_op *op, backend_step *then)
 {
     int rc;
@@ -123,7 +143,8 @@ static void create_now(struct backend_op *op)
 {
     char why[160] = "";
 
-    if (backend_shared_waits(op, SHARED_START, create_now))
+    if (backend_build_waits(op, op->d->target_kb, create_now) ||
+        backend_shared_waits(op, SHARED_START, create_now))
         return;
     int err = creatable(op, why, sizeof why);
 

@@ -112,6 +112,7 @@ static void drop_gone(struct backend *lx)
 
 static void act_where_due(struct backend *lx)
 {
+    backend_restore_rate_limit(lx, false);
     for (unsigned i = 0; i < lx->n_doms; i++) {
         struct backend_dom *dom = &lx->doms[i];
         backend_view_seen(lx, dom);

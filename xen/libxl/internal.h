@@ -169,7 +169,8 @@ struct backend_op {
     bool restricts; /* its `dm_restrict` is Violin's choice, and not the operator's */
 
     /* create, image: the name; attach: the vdev */
-    bool creating; /* only one create at a time with this uuid */
+    unsigned yields; /* how often its build has waited for other guests' migrations */
+    bool creating;   /* only one create at a time with this uuid */
     char name[HV_NAME_MAX];
     uint8_t hash[HV_HASH_SIZE];
 
@@ -248,6 +249,8 @@ struct backend {
     bool shadow; /* the hypervisor has shadow paging, which finds PV guests' changed pages */
     bool hvm;    /* the CPU can run PVH and HVM guests */
     struct xc_interface_core *xc; /* for what libxl doesn't tell; NULL: it can't be opened */
+    vi_time talks_until;          /* HV_SET_TALKING */
+    bool has_own_rate_limit;      /* xenstore is known to have no note of another one */
     uint32_t xen;                 /* its version, as in struct hv_cpu */
     struct hv_offer offer;
     struct hv_tsc tsc;
@@ -551,6 +554,8 @@ void backend_view_seen(struct backend *lx, struct backend_dom *dom);
 /* ---- create.c: new guests from images */
 /* Makes a paused domain from op->config, and continues with `then`; op->rc has the result. */
 void backend_make_then(struct backend_op *op, backend_step *then);
+/* Must the build of so much memory wait for another guest's migration? Then `again` is queued. */
+bool backend_build_waits(struct backend_op *op, uint64_t kb, backend_step *again);
 
 /* ---- affinity.c */
 /* Call this when the domain of op->config is made, and before it runs. */
@@ -729,6 +734,9 @@ void backend_own_built(const struct backend_op *op, uint64_t own_kb);
 void backend_own_forget(struct backend *lx, const struct vi_id *uuid);
 const struct own_value *backend_dom0_weight(struct backend *lx);
 void backend_step_dom0_weight(struct backend_op *op);
+void backend_lift_rate_limit(struct backend_op *op); /* HV_SET_TALKING */
+/* Gives the scheduler its rate limit back if that lease has ended, or `at_once`. */
+void backend_restore_rate_limit(struct backend *lx, bool at_once);
 
 /* ---- sampler.c */
 void backend_sampler_open(struct backend *lx);

@@ -348,6 +348,7 @@ void backend_close(struct hypervisor *h)
 
     backend_unpark_all(lx);
     backend_unpin_all(lx);
+    backend_restore_rate_limit(lx, true);
     lx->closing = true;
     consoles_free(lx->consoles);
     lx->consoles = NULL;

@@ -1,13 +1,16 @@
 /* Keeps the memory and the weight that an operator gave each domain (guest_own.h) in xenstore,
  * where they outlive the agent. A guest's note goes by its UUID, because a reboot hands the present
- * values to a new domain. */
+ * values to a new domain. The scheduler's rate limit is kept in the same way. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
-#define DOM0_NODE "/violin/dom0"
+#define DOM0_NODE       "/violin/dom0"
+#define RATE_LIMIT_NODE "/violin/rate-limit"
+#define DOM0_POOL       0
 
 static bool store(struct backend *lx, const struct vi_id *uuid, const struct guest_own *o)
 {
@@ -122,4 +125,63 @@ void backend_step_dom0_weight(struct backend_op *op)
     bool set = own && store(lx, NULL, &lx->dom0) && !libxl_domain_sched_params_set(lx->ctx, 0, &s);
     libxl_domain_sched_params_dispose(&s);
     backend_finish(op, set ? 0 : VI_EIO, "%s", set ? "" : "dom0's CPU weight can't be set");
+}
+
+/* ---- the scheduler's rate limit
+ * credit2 lets a vCPU that wakes displace only one that has run for this long. If there is none,
+ * it waits for the next timer, which is up to 10 ms away (is_preemptable() in Xen's
+ * xen/common/sched/credit2.c). Each message wakes dom0, and ranks that spin leave it no idle CPU.
+ *
+ * The operator's value is noted first, so that the next agent can restore it. */
+
+/* < 0: it isn't known. */
+static int rate_limit(struct backend *lx)
+{
+    libxl_sched_credit2_params p;
+
+    if (libxl_get_scheduler(lx->ctx) != LIBXL_SCHEDULER_CREDIT2 ||
+        libxl_sched_credit2_params_get(lx->ctx, DOM0_POOL, &p))
+        return -1;
+    return p.ratelimit_us;
+}
+
+static bool set_rate_limit(struct backend *lx, int us)
+{
+    libxl_sched_credit2_params p = {.ratelimit_us = us};
+    if (libxl_sched_credit2_params_set(lx->ctx, DOM0_POOL, &p))
+        return false;
+
+    vi_log(VI_LOG_INFO, "xen", "the scheduler's rate limit is %d us, since %s", us,
+           us ? "no busy guest talks any more" : "busy guests talk");
+    return true;
+}
+
+void backend_lift_rate_limit(struct backend_op *op)
+{
+    struct backend *lx = op->lx;
+    int own = rate_limit(lx);
+    char text[16];
+
+    snprintf(text, sizeof text, "%d", own);
+    lx->talks_until = vi_clock_boottime() + HV_TALKING_LASTS;
+    lx->has_own_rate_limit = false;
+    if (own > 0 && !(backend_xs_write(lx, text, RATE_LIMIT_NODE) && set_rate_limit(lx, 0)))
+        backend_finish(op, VI_EIO, "the scheduler's rate limit can't be set");
+    else
+        backend_finish(op, 0, "%s", "");
+}
+
+/* A limit that the operator has set meanwhile stays. */
+void backend_restore_rate_limit(struct backend *lx, bool at_once)
+{
+    if (lx->has_own_rate_limit || !lx->ctx || !lx->xs ||
+        (!at_once && vi_clock_boottime() < lx->talks_until))
+        return;
+
+    char *text = backend_xs_read(lx, RATE_LIMIT_NODE);
+    lx->talks_until = 0;
+    if (text && (rate_limit(lx) != 0 || set_rate_limit(lx, atoi(text))))
+        (void)backend_xs_write(lx, NULL, RATE_LIMIT_NODE);
+    lx->has_own_rate_limit = !text; /* otherwise the next scan looks again */
+    free(text);
 }

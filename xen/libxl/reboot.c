@@ -224,6 +224,8 @@ static void create(struct backend_op *op)
         give_up(op);
         return;
     }
+    if (backend_build_waits(op, op->start.boot_kb, create))
+        return;
     err = backend_disk_find_again(op, why, sizeof why);
     if (err == VI_EAGAIN) {
         vi_log(VI_LOG_WARN, "xen", "%s is started again later: %s", op->config.c_info.name, why);

@@ -597,6 +597,7 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
     case HV_SET_OWN_WEIGHT: g->own_weight = value ? (uint32_t)value : HV_WEIGHT; break;
     case HV_SET_LIMIT: offer_keeper_set(&g->offer, value); break;
     case HV_SET_LEAVING: offer_keeper_leaving(&g->offer, m->now); break;
+    case HV_SET_TALKING: break; /* its dom0 never waits */
     case HV_SET_FREEZE: return sim_freeze(g, value);
     case HV_SET_THAW: return sim_thaw(g, value);
     case HV_SET_NO_DISC: /* the images of an HVM guest count as discs */

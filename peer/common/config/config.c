@@ -79,7 +79,7 @@ static const struct key keys[] = {
             "Time between two probes of other members."),
     K_WHOLE("peer-nice", peer_nice, -5, -20, 0, NULL,
             "Nice value of the peer. With a lower one it carries frames and gossip sooner on a "
-            "busy host."),
+            "busy host. Below 0, light traffic also has a real-time priority."),
     K_WHOLE(
         "cert-lifetime", cert_lifetime, 31536000, 60, 315360000, "s",
         "How long the certificates are valid that this host issues for others. They are renewed "

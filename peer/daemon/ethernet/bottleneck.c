@@ -13,6 +13,8 @@ static enum bottleneck_kind kind_between(const struct bottleneck_look *a,
 {
     double time = (double)(b->at - a->at);
     unsigned threads = b->load.threads, busy = 0, starved = 0;
+    double stolen = (double)(b->stolen - a->stolen), worked = (double)(b->worked - a->worked);
+    double stolen_part = stolen > 0 ? stolen / (stolen + worked) : 0;
 
     for (unsigned i = 0; i < threads; i++) {
         double ran = (double)(b->load.ran[i] - a->load.ran[i]) / time;
@@ -20,7 +22,7 @@ static enum bottleneck_kind kind_between(const struct bottleneck_look *a,
         bool is_busy = ran >= RUNS_LEAST && ran + waited >= BUSY;
 
         busy += is_busy;
-        starved += is_busy && waited >= STARVED;
+        starved += is_busy && waited + ran * stolen_part >= STARVED;
     }
 
     if (!busy)

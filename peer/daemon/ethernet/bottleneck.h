@@ -22,6 +22,9 @@ struct bottleneck_look {
     struct datapath_load load;
     uint64_t dropped; /* frames that the queues had no room for, since the start */
     unsigned cpus;
+    /* Ticks in which all CPUs have worked, and in which Xen ran others while they had work.
+     * Debian's kernel counts the latter as time that a thread has run. */
+    uint64_t worked, stolen;
 };
 
 struct bottleneck { /* set it to zero before use */

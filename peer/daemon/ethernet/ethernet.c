@@ -92,6 +92,7 @@ int ethernet_open(struct daemon *d, char *why, size_t cap)
     struct datapath_config p = {.threads = config_overlay_threads(&d->cfg),
                                 .lanes = DATAPATH_LANES,
                                 .ports = (unsigned)d->cfg.overlay_source_ports,
+                                .is_urgent = d->cfg.peer_nice < 0,
                                 .no_gso = !strcmp(d->cfg.overlay_gso, "off"),
                                 .no_vnet = !strcmp(d->cfg.overlay_vnet_hdr, "off"),
                                 .arg = d,

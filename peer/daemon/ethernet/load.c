@@ -2,7 +2,23 @@
  * doesn't. */
 #include "peer/daemon/ethernet/internal.h"
 
+#include <stdio.h>
 #include <unistd.h>
+
+#include "peer/base/file.h"
+
+static void read_ticks(struct bottleneck_look *look)
+{
+    unsigned long long user, nice, system, irq, softirq, steal;
+    char line[256];
+
+    if (file_read_line("/proc/stat", line, sizeof line) &&
+        sscanf(line, "cpu %llu %llu %llu %*u %*u %llu %llu %llu", &user, &nice, &system, &irq,
+               &softirq, &steal) == 6) {
+        look->worked = user + nice + system + irq + softirq;
+        look->stolen = steal;
+    }
+}
 
 void ethernet_load_turn(struct daemon *d, vi_time now)
 {
@@ -19,6 +35,7 @@ void ethernet_load_turn(struct daemon *d, vi_time now)
         s->packets = c.tx_packets + c.rx_packets;
         look.cpus = (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
         datapath_load(d->datapath, &look.load);
+        read_ticks(&look);
     }
     bottleneck_step(&s->bottleneck, &look);
 

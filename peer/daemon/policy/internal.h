@@ -87,6 +87,12 @@ struct operator_orders {
     bool reported; /* reports.c: an urgent one has come */
     vi_time reports_after;
 
+    /* talking.c: the guests' counters in the list of that time */
+    struct talker {
+        uint32_t domid;
+        uint64_t cpu_ns, sent, received;
+    } talkers[HV_GUESTS_MAX];
+    vi_time talkers_at, talks_until;
     vi_time offers_after;    /* offers.c: its next round */
     unsigned offer_requests; /* of the last one, that are still under way */
 
@@ -109,6 +115,8 @@ void policy_warn_of_kills(struct daemon *d, vi_time now);
 
 /* offers.c */
 void policy_offers_turn(struct daemon *d, vi_time now);
+/* talking.c */
+void policy_talking_turn(struct daemon *d);
 
 /* waits.c: after each evaluation. */
 void policy_measure_waits(struct daemon *d, vi_time now);

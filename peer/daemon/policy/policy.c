@@ -554,6 +554,7 @@ void policy_turn(struct daemon *d, vi_time now)
     policy_migrate_turn(d, now);
     policy_off_turn(d, now);
     policy_offers_turn(d, now);
+    policy_talking_turn(d);
     if (d->orders->look_after && host_figures_of(d) > d->orders->look_after) {
         d->orders->look_after = 0;
         policy_hurry(d->policy, now);
@@ -680,6 +681,7 @@ void policy_write_load(struct daemon *d, struct vi_writer *w)
     put_number(w, "memory_reclaimable_mib", MIB(policy_reclaimable_kb(d->policy)));
     policy_write_headroom(d, w);
     put_uint(w, "dom0_weight", host_machine(d)->dom0_weight);
+    put_flag(w, "rate_limit_lifted", daemon_now() < d->orders->talks_until);
     policy_io_write(w, l);
     vi_close(w);
 }

@@ -282,7 +282,8 @@ static int take_stream(struct agent_job *j, int *fd)
 
 static bool can_have(const struct agent_guest *g, enum hv_setting what, uint64_t value)
 {
-    if (what == HV_SET_LIMIT || what == HV_SET_LEAVING || what == HV_SET_NO_DISC)
+    if (what == HV_SET_LIMIT || what == HV_SET_LEAVING || what == HV_SET_NO_DISC ||
+        what == HV_SET_TALKING)
         return true;
     if (what == HV_SET_FREEZE || what == HV_SET_THAW)
         return (value & ~QUIESCE_ONLY_PREPARES) <= UINT32_MAX;

@@ -3,6 +3,7 @@
 
 #include "overlay/datapath/shares.h"
 #include "overlay/datapath/spread.h"
+#include "overlay/datapath/urgency.h"
 #include "peer/base/rng.h"
 #include "tests/unit/unit.h"
 
@@ -204,6 +205,32 @@ static void a_lone_environment_never_waits(void **state)
     assert_true(shares_allowance(&shares, now + SHARES_ACTIVE, 0, &path) == SHARES_ANY);
 }
 
+/* ---- urgency ---- */
+
+/* A thread wants so many microseconds of each millisecond, and gets a third of a CPU while it isn't
+ * urgent. Returns for how many of 10,000 milliseconds it was urgent. */
+static unsigned urgent_ms(vi_time wants)
+{
+    struct urgency u = {.share = URGENCY_SHARE};
+    unsigned urgent = 0;
+    vi_time ran = 0;
+
+    for (unsigned ms = 0; ms < 10000; ms++, now += VI_MSEC) {
+        if (urgency_is_due(&u, now))
+            (void)urgency_look(&u, now, ran);
+        ran += u.is_urgent || wants < VI_MSEC / 3 ? wants : VI_MSEC / 3;
+        urgent += u.is_urgent;
+    }
+    return urgent;
+}
+
+static void only_light_traffic_stays_urgent(void **state)
+{
+    (void)state;
+    assert_int_equal(urgent_ms(VI_MSEC / 4), 10000);
+    assert_in_range(urgent_ms(VI_MSEC), 0, 500);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -214,6 +241,7 @@ int main(void)
         cmocka_unit_test_setup(behind_a_nat_or_a_firewall_none_is_used, begin),
         cmocka_unit_test_setup(an_answer_from_the_former_path_counts_for_nothing, begin),
         cmocka_unit_test_setup(only_the_flows_of_a_dead_port_move, begin),
+        cmocka_unit_test_setup(only_light_traffic_stays_urgent, begin),
         cmocka_unit_test_setup(a_full_link_is_shared_equally, begin),
         cmocka_unit_test_setup(a_lone_environment_never_waits, begin),
     };

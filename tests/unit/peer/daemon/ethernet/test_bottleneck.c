@@ -26,6 +26,21 @@ static void look(struct bottleneck *b, const struct load *l, unsigned times)
     }
 }
 
+static void time_that_xen_takes_is_no_work(void **state)
+{
+    struct bottleneck b = {0};
+    (void)state;
+
+    for (unsigned i = 1; i <= 1 + BOTTLENECK_LOOKS; i++) {
+        vi_time at = i * BOTTLENECK_LOOK;
+        struct bottleneck_look next = {
+            at, {.threads = 1, .ran = {at}}, .cpus = 4, .worked = 20 * i, .stolen = 180 * i};
+
+        bottleneck_step(&b, &next);
+    }
+    assert_int_equal(b.kind, BOTTLENECK_CPUS);
+}
+
 static void each_cause_has_its_remedy(void **state)
 {
     static const struct {
@@ -71,6 +86,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_cause_has_its_remedy),
+        cmocka_unit_test(time_that_xen_takes_is_no_work),
         cmocka_unit_test(only_what_lasts_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
