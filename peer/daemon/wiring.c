@@ -117,6 +117,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_MOVES: return policy_moves(d, body, len, out);
     case CALL_HISTORY: return policy_answer_history(d, body, len, out);
     case CALL_PACE: return handover_pace_answer(d, from, body, len, out);
+    case CALL_LINK: return envmove_link_told(d, body, len);
     case CALL_VIEW: return places_host_answer(d, body, len, out);
     case CALL_CPU: return places_cpu_answer(d, body, len, out);
     case CALL_OFFERS: return handover_offers_answer(d, out);
@@ -145,7 +146,7 @@ static bool expects_stream(struct daemon *d, const struct vi_id *from, const uin
                            size_t len)
 {
     if (remote_tunnel_expects(d, from, purpose, len) || backup_expects(d, from, purpose, len) ||
-        replicas_expect(d, from, purpose, len))
+        replicas_expect(d, from, purpose, len) || envmove_expects_probe(d, from, purpose, len))
         return true;
     return standby_expects(d, from, purpose, len) || handover_disk_expects(d, from, purpose, len) ||
            handover_expects(d, from, purpose, len) || images_expects(d, from, purpose, len);
@@ -155,6 +156,8 @@ static int stream(void *arg, const struct vi_id *peer, const uint8_t *purpose, s
                   bulk_done **done, void **done_arg)
 {
     struct daemon *d = arg;
+    if (envmove_expects_probe(d, peer, purpose, len))
+        return envmove_probe_stream(d, done, done_arg);
     if (remote_tunnel_expects(d, peer, purpose, len))
         return remote_tunnel_stream(d, peer, purpose, len, done, done_arg);
     if (standby_expects(d, peer, purpose, len))
@@ -469,6 +472,7 @@ static void describe(struct daemon *d, const struct vi_id *guest, struct hv_desc
 }
 
 static const struct handover_hooks handover_hooks = {
+    .link_measured = envmove_link_measured,
     .describe = describe,
     .admit = policy_admit,
     .allows = protect_allows,

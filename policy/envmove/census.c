@@ -66,12 +66,21 @@ static bool fits(const struct envmoves *s, const struct envmove_look *k,
            free_pct >= each_pct * need->guests;
 }
 
-/* Capacity is expected to last for as long again, which must be longer than the copy takes. */
-static bool has_lasted(const struct envmoves *s, vi_time now, const struct envmove_tracked *t,
-                       const struct envmove_tally *abroad)
+/* The settings, with the link to the domain that has the guests. */
+static struct envmove_config over_link(const struct envmoves *s)
 {
-    double copy = (double)abroad->size_kb / s->cfg.bandwidth_kbps * VI_SEC;
-    return t->fits_since && (double)(now - t->fits_since) > fmax((double)s->cfg.cooldown, copy);
+    struct envmove_config cfg = s->cfg;
+
+    cfg.bandwidth_kbps = envmove_link(&cfg.hooks, &s->census.of->is.domain, cfg.bandwidth_kbps);
+    return cfg;
+}
+
+/* Capacity is expected to last for as long again, which must be longer than the copy takes. */
+static bool has_lasted(const struct envmove_config *cfg, vi_time now,
+                       const struct envmove_tracked *t, const struct envmove_tally *abroad)
+{
+    double copy = (double)abroad->size_kb / cfg->bandwidth_kbps * VI_SEC;
+    return t->fits_since && (double)(now - t->fits_since) > fmax((double)cfg->cooldown, copy);
 }
 
 static struct envmove_load load_of(const struct envmove_tally *abroad)
@@ -87,13 +96,13 @@ static struct envmove_load load_of(const struct envmove_tally *abroad)
 
 /* A job gains what its hosts abroad lack, and the time in which its traffic with what has stayed at
  * home fills the link. Guests that don't compute lose next to nothing. */
-static bool return_pays(const struct envmoves *s, const struct envmove_tally *abroad,
+static bool return_pays(const struct envmove_config *cfg, const struct envmove_tally *abroad,
                         double traffic_at_home)
 {
     const struct envmove_load job = load_of(abroad);
-    struct envmove_price price = envmove_price(&s->cfg, &job);
-    double filled = fmin(abroad->traffic, traffic_at_home) / s->cfg.bandwidth_kbps;
-    double gaining_s = (double)s->cfg.horizon / VI_SEC - price.copy_s;
+    struct envmove_price price = envmove_price(cfg, &job);
+    double filled = fmin(abroad->traffic, traffic_at_home) / cfg->bandwidth_kbps;
+    double gaining_s = (double)cfg->horizon / VI_SEC - price.copy_s;
 
     return abroad->busy_pct <= 0 ||
            fmin(1, abroad->lacking + filled) * abroad->busy_pct / 100 * gaining_s > price.cost_s;
@@ -133,20 +142,35 @@ static bool must_flee(const struct envmoves *s, vi_time now, const struct envmov
 {
     vi_time since = s->census.of->displaced_since, waited = since ? now - since : 0;
     const struct envmove_load job = load_of(abroad);
-    struct envmove_price price = envmove_price(&s->cfg, &job);
+    const struct envmove_config cfg = over_link(s);
+    struct envmove_price price = envmove_price(&cfg, &job);
     double gaining_s = fmax((double)s->cfg.horizon, (double)waited) / VI_SEC - price.copy_s;
 
     return has_waited_enough(s, waited, at_home) &&
            (at_home - job.served) * abroad->busy_pct / 100 * gaining_s > price.cost_s;
 }
 
+static bool returns_by(const struct envmove_config *cfg, const struct envmove_census *c,
+                       vi_time now, const struct envmove_tally *abroad)
+{
+    const struct envmove_tracked *t = c->of;
+
+    return t->is.by_policy && !abroad->by_order && has_lasted(cfg, now, t, abroad) &&
+           (now - t->fits_since >= cfg->return_wait ||
+            return_pays(cfg, abroad, c->traffic_at_home));
+}
+
+/* Has the link measured if only its speed bars the return. */
 static bool may_return(const struct envmoves *s, vi_time now, const struct envmove_tally *abroad)
 {
-    const struct envmove_tracked *t = s->census.of;
+    struct envmove_config cfg = over_link(s);
+    if (returns_by(&cfg, &s->census, now, abroad))
+        return true;
 
-    return t->is.by_policy && !abroad->by_order && has_lasted(s, now, t, abroad) &&
-           (now - t->fits_since >= s->cfg.return_wait ||
-            return_pays(s, abroad, s->census.traffic_at_home));
+    cfg.bandwidth_kbps = ENVMOVE_FAST_LINK;
+    if (cfg.automatic && cfg.hooks.measure && returns_by(&cfg, &s->census, now, abroad))
+        (void)cfg.hooks.measure(cfg.hooks.arg, &s->census.of->is.domain);
+    return false;
 }
 
 /* The guests that never leave: a head, and those that are pinned. */

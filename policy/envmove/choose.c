@@ -248,22 +248,39 @@ static void judge(struct envmove_choice *c, const struct envmove_config *cfg, st
     c->solves = pct.after < 1 && kb.after < 1;
     if (freed_pct < LEAST_PART * pct.least)
         freed_pct = 0;
-
-    struct envmove_price price = envmove_price(cfg, &c->load);
-    c->cost_s = price.cost_s;
-    c->gain_s = (freed_pct / 100 + memory_gain(hosts, kb)) * gaining_s(cfg, &c->load, price.copy_s);
+    c->relief = freed_pct / 100 + memory_gain(hosts, kb);
+    c->horizon = cfg->horizon;
 }
 
-/* What would cross the link is at most the traffic of either side. The guests wait for it, for that
- * part of the time in which it fills the link. */
-static void count_traffic(struct envmove_choice *c, const struct envmove_config *cfg)
+static struct envmove_config over_link(const struct envmove_config *cfg,
+                                       const struct envmove_choice *c, double kb_s)
+{
+    struct envmove_config over = *cfg;
+
+    over.bandwidth_kbps = kb_s;
+    over.horizon = c->horizon;
+    return over;
+}
+
+/* What would cross the link afterwards is at most the traffic of either side. The guests wait for
+ * it, for that part of the time in which it fills the link. */
+static void weigh(struct envmove_choice *c, const struct envmove_config *cfg)
 {
     const struct envmove_load *l = &c->load;
+    struct envmove_price price = envmove_price(cfg, l);
     double filled = fmin(l->traffic, l->traffic_behind) / cfg->bandwidth_kbps;
 
-    c->cost_s += filled * (l->pct + 5 * l->guests) / 100 * (double)cfg->horizon / 1e6;
-    if (filled >= 1)
-        c->gain_s = 0;
+    c->cost_s = price.cost_s + filled * (l->pct + 5 * l->guests) / 100 * (double)cfg->horizon / 1e6;
+    c->gain_s = filled >= 1 ? 0 : c->relief * gaining_s(cfg, l, price.copy_s);
+}
+
+bool envmove_pays(const struct envmove_config *cfg, const struct envmove_choice *c, double kb_s)
+{
+    const struct envmove_config over = over_link(cfg, c, kb_s);
+    struct envmove_choice there = *c;
+
+    weigh(&there, &over);
+    return there.gain_s > there.cost_s;
 }
 
 /* ---- the choice ---- */
@@ -301,8 +318,10 @@ static int better(const void *x, const void *y)
 {
     const struct ranked *p = x, *q = y;
     const struct envmove_choice *a = p->is, *b = q->is;
-    int order = b->visits - a->visits;
+    int order = (b->gain_s > b->cost_s) - (a->gain_s > a->cost_s);
 
+    if (!order)
+        order = b->visits - a->visits;
     if (!order)
         order = b->solves - a->solves;
     if (!order && a->solves)
@@ -327,10 +346,15 @@ unsigned envmove_choose(const struct envmove_config *cfg, const struct envmove_s
         all[i].load.served = served(&all[i], seen);
     for (struct envmove_choice *c = all; c < all + n; c++) {
         judge(c, cfg, seen);
-        count_traffic(c, cfg);
-        if (c->load.guests && c->load.guests <= ENVMOVE_GUESTS && c->gain_s > c->cost_s &&
+
+        const struct envmove_config over =
+            over_link(cfg, c, envmove_best_link(&cfg->hooks, &c->env, cfg->bandwidth_kbps));
+        weigh(c, &over);
+        bool may_pay = c->gain_s > c->cost_s ||
+                       (cfg->hooks.measure && envmove_pays(cfg, c, ENVMOVE_FAST_LINK));
+        if (c->load.guests && c->load.guests <= ENVMOVE_GUESTS && may_pay &&
             !stays(hosts, n_hosts, &c->env) && may(arg, &c->env))
-            paying[kept++] = (struct ranked){c, sooner_s(all, n, c, cfg, seen)};
+            paying[kept++] = (struct ranked){c, sooner_s(all, n, c, &over, seen)};
     }
 
     qsort(paying, kept, sizeof paying[0], better);

@@ -155,6 +155,10 @@ struct envmove_hooks {
     /* Lists domains where the environment may find this much room, the best ones first. */
     unsigned (*domains)(void *arg, const struct vi_id *env, uint64_t kb, double pct,
                         struct vi_id *out, unsigned most);
+    /* KiB/s of the link to that domain; 0: not known. NULL: `bandwidth_kbps` holds for all. */
+    double (*link)(void *arg, const struct vi_id *domain);
+    /* Has that link measured, unless that was tried lately. True: the result is still to come. */
+    bool (*measure)(void *arg, const struct vi_id *domain);
     /* Describes this host. If `env` isn't zero, only guests of env are listed. Leave leases out of
      * of_home and of what is free, because the core adds them. */
     void (*look)(void *arg, const struct vi_id *env, const struct vi_id *home,
@@ -203,7 +207,7 @@ struct envmove_config {
     vi_time return_wait;   /* the longest that a return waits for a job to end: 24 h */
     vi_time horizon;       /* how long a shortage is expected to last at least: 10 min */
     double range_high;     /* greatest wanted utilisation of a guest: 0.75 */
-    double bandwidth_kbps; /* expected KiB/s between domains: 100 000 */
+    double bandwidth_kbps; /* KiB/s of a link to another domain that isn't known: 100 000 */
     double pause_s;        /* expected pause of each guest in seconds: 0.3 */
     /* How many reports that one host is short lead to an action: 3. Reports older than short_stale
      * don't count. */
@@ -475,18 +479,32 @@ struct envmove_price {
 };
 struct envmove_price envmove_price(const struct envmove_config *cfg, const struct envmove_load *l);
 
+/* A link is measured only if a decision would differ between these two speeds, in KiB/s. */
+#define ENVMOVE_SLOW_LINK 1e4
+#define ENVMOVE_FAST_LINK 1.2e6
+
+/* What is known of the link to that domain, or else `otherwise`. */
+double envmove_link(const struct envmove_hooks *h, const struct vi_id *domain, double otherwise);
+/* The same for the best link to a domain that the environment may go to. */
+double envmove_best_link(const struct envmove_hooks *h, const struct vi_id *env, double otherwise);
+
 struct envmove_choice {
     struct vi_id env;
     struct envmove_load load;
     uint32_t speed;        /* of the slowest host that it has here */
-    double gain_s, cost_s; /* in CPU seconds */
-    vi_time age;           /* how long the environment's first guest has been in this domain */
-    bool visits;           /* it is another domain's */
-    bool solves;           /* nothing would be short any more */
+    double gain_s, cost_s; /* in CPU seconds, over the best link that it may take */
+    double relief;         /* CPU seconds that are gained in each second after the move */
+    vi_time horizon;
+    vi_time age; /* how long the environment's first guest has been in this domain */
+    bool visits; /* it is another domain's */
+    bool solves; /* nothing would be short any more */
 };
+/* Would that move pay over a link of this speed? */
+bool envmove_pays(const struct envmove_config *cfg, const struct envmove_choice *c, double kb_s);
 /* Lists the environments whose leaving helps the domain, the best first, and only those for which a
- * move pays. `hosts` describes the domain's hosts; guests of an environment on several hosts count
- * together. fits(arg, env): is there any domain where env may go? Returns how many it found. */
+ * move pays, or might over a faster link. `hosts` describes the domain's hosts; guests of an
+ * environment on several hosts count together. fits(arg, env): is there any domain where env may
+ * go? Returns how many it found. */
 unsigned envmove_choose(const struct envmove_config *cfg, const struct envmove_seen *hosts,
                         unsigned n_hosts, bool (*fits)(void *arg, const struct vi_id *env),
                         void *arg, struct envmove_choice *out, unsigned most);

@@ -336,6 +336,36 @@ static double least_part(const struct envmove_choice *c)
     return part < 1 && part * c->gain_s > c->cost_s ? part : 1;
 }
 
+/* Has the link measured if its speed decides. A known one may have become faster, or was shared by
+ * the migrations that have measured it. */
+static bool awaits_link(const struct envmoves *s, const struct envmove_choice *c,
+                        const struct vi_id *domain)
+{
+    const struct envmove_hooks *h = &s->cfg.hooks;
+    bool decides = !envmove_pays(&s->cfg, c, envmove_link(h, domain, ENVMOVE_SLOW_LINK)) &&
+                   envmove_pays(&s->cfg, c, ENVMOVE_FAST_LINK);
+
+    return decides && s->cfg.automatic && h->measure && h->measure(h->arg, domain);
+}
+
+/* Lists the domains that may have room for this part of its CPU demand, and to which it pays to
+ * move. *waits: a link's speed is still to come. */
+static unsigned paying_domains(const struct envmoves *s, const struct envmove_choice *c,
+                               double part, struct vi_id out[ENVMOVE_DOMAINS], bool *waits)
+{
+    const struct envmove_hooks *h = &s->cfg.hooks;
+    unsigned n =
+        h->domains(h->arg, &c->env, c->load.memory_kb, c->load.pct * part, out, ENVMOVE_DOMAINS);
+    unsigned kept = 0;
+
+    for (unsigned i = 0; i < n; i++)
+        *waits |= awaits_link(s, c, &out[i]);
+    for (unsigned i = 0; i < n && !*waits; i++)
+        if (envmove_pays(&s->cfg, c, envmove_link(h, &out[i], s->cfg.bandwidth_kbps)))
+            out[kept++] = out[i];
+    return kept;
+}
+
 /* Starts with the best environment that is left from the last decision. If no domain has room for
  * all that one of them wants, a second pass settles for less CPU time. */
 static void next_choice(struct envmoves *s, vi_time now)
@@ -345,8 +375,13 @@ static void next_choice(struct envmoves *s, vi_time now)
         const struct envmove_choice *c = &s->choice[s->next_choice % s->n_choices];
         double part = s->next_choice++ < s->n_choices ? 1 : least_part(c);
         struct vi_id domains[ENVMOVE_DOMAINS], id;
-        unsigned n = s->cfg.hooks.domains(s->cfg.hooks.arg, &c->env, c->load.memory_kb,
-                                          c->load.pct * part, domains, ENVMOVE_DOMAINS);
+        bool waits = false;
+        unsigned n = paying_domains(s, c, part, domains, &waits);
+        if (waits)
+            break; /* a worse choice must not go first */
+        if (c->gain_s <= c->cost_s)
+            continue; /* the next look has its price over a link that was just measured */
+
         vi_rng_id(s->rng, &id);
         if (c->visits) /* or its home would take that for an order */
             envmove_mark_by_policy(&id, &c->env);
@@ -404,10 +439,10 @@ void envmove_decide_ended(struct envmoves *s, vi_time now, const struct envmove_
  * could leave? */
 static bool room_is_heard_of(struct envmoves *s)
 {
-    struct vi_id domain;
-    for (unsigned i = 0; i < s->n_choices; i++)
-        if (s->cfg.hooks.domains(s->cfg.hooks.arg, &s->choice[i].env, s->choice[i].load.memory_kb,
-                                 s->choice[i].load.pct, &domain, 1) > 0)
+    struct vi_id domains[ENVMOVE_DOMAINS];
+    bool waits = false;
+    for (unsigned i = 0; i < s->n_choices && !waits; i++)
+        if (paying_domains(s, &s->choice[i], 1, domains, &waits) > 0)
             return true;
     return false;
 }

@@ -31,6 +31,24 @@ double envmove_served(const struct envmove_seen *h, const struct envmove_guest *
     return served_part(h->capacity_pct, h->capacity_pct - h->free_pct - envmove_yielding_pct(h));
 }
 
+double envmove_link(const struct envmove_hooks *h, const struct vi_id *domain, double otherwise)
+{
+    double known = h->link ? h->link(h->arg, domain) : 0;
+
+    return known > 0 ? known : otherwise;
+}
+
+double envmove_best_link(const struct envmove_hooks *h, const struct vi_id *env, double otherwise)
+{
+    struct vi_id domain[ENVMOVE_DOMAINS];
+    unsigned n = h->link ? h->domains(h->arg, env, 0, -INFINITY, domain, ENVMOVE_DOMAINS) : 0;
+    double best = n ? 0 : otherwise;
+
+    for (unsigned i = 0; i < n; i++)
+        best = fmax(best, envmove_link(h, &domain[i], otherwise));
+    return best;
+}
+
 /* Each guest works at half speed while it is copied, and not at all in its pause. Guests that
  * compute are taken for one job, which waits for every pause. If they talk, it also stands still
  * while it is split: its messages then cross a link that the copies fill. */

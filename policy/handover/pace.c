@@ -95,6 +95,11 @@ static double best_speed(const struct paces *t, const struct pace_question *q, b
     return best;
 }
 
+double paces_best(const struct paces *t, const struct pace_question *q)
+{
+    return best_speed(t, q, false);
+}
+
 static void expect_speeds(const struct paces *t, const struct pace_question *q,
                           struct policy_pace *pace)
 {

@@ -18,7 +18,7 @@
 
 /* One migration. Figures that are 0 weren't measured. */
 struct pace_sample {
-    struct vi_id guest, host; /* the other one */
+    struct vi_id guest, host; /* the other one; or no guest, and the key of another domain */
     vi_time at;
     bool foreign;       /* that host is in another domain */
     bool too_busy;      /* it was given up, because its pause would have been too long */
@@ -48,6 +48,9 @@ struct pace_question {
 void paces_learn(struct paces *t, const struct pace_sample *s);
 /* Replaces those assumptions in `pace` for which there is a measurement. */
 void paces_expect(const struct paces *t, const struct pace_question *q, struct policy_pace *pace);
+/* The best speed of memory that counts for the question; 0: none. Migrations at the same time share
+ * a link, so their mean would be too low for it. */
+double paces_best(const struct paces *t, const struct pace_question *q);
 /* What a pause takes beside the copy, with that host; 0: not known. guest NULL: any.
  * host NULL: any of this domain. */
 vi_time paces_beside(const struct paces *t, vi_time now, const struct vi_id *guest,

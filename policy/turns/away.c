@@ -34,8 +34,11 @@ static double delay_s(const struct turn_job *j, double kb_s)
 
 double turn_away_least_s(const struct turns *s, const struct turn_job *j)
 {
+    const struct envmove_hooks *h = &s->cfg.hooks.domains;
     double kb_s = s->cfg.abroad_kb_s;
 
+    if (j->shape.running && h->measure)
+        kb_s = envmove_best_link(h, &j->env, ENVMOVE_FAST_LINK);
     for (unsigned i = 0; i < s->book->n_links; i++)
         kb_s = fmax(kb_s, s->book->link[i].kb_s);
     return delay_s(j, kb_s);
@@ -153,8 +156,13 @@ bool turn_away_choose(struct turns *s, vi_time now, struct turn_job *j, double c
             continue;
 
         const struct turn_link *l = link_to(s->book, &k->domain);
-        double its_cost =
-            turn_cost(s->book, j, &k->answer.quote, delay_s(j, l ? l->kb_s : s->cfg.abroad_kb_s));
+        const struct envmove_hooks *h = &s->cfg.hooks.domains;
+        double kb_s = l ? l->kb_s : envmove_link(h, &k->domain, s->cfg.abroad_kb_s);
+        double its_cost = turn_cost(s->book, j, &k->answer.quote, delay_s(j, kb_s));
+        double at_best = turn_cost(s->book, j, &k->answer.quote, delay_s(j, ENVMOVE_FAST_LINK));
+
+        if (!l && h->measure && its_cost >= cost && at_best < cost)
+            (void)h->measure(h->arg, &k->domain); /* for a later decision */
         if (its_cost < cost && !(j->shape.running && is_link_busy(s->book, &k->domain))) {
             cost = its_cost;
             best = k;

@@ -1,4 +1,4 @@
-"""As cases.py, for hosts whose CPUs differ. host3 is the newest at home, and the other domain is as new."""
+"""As cases.py, for what depends on the hosts' CPUs and links."""
 from pathlib import Path
 
 from burst_cases import reboot
@@ -8,12 +8,13 @@ from scripts import SMALL, case, host_of, must
 from stage import call, clock, wait_for
 from world import knows_all
 
+LARGE = "--kernel vmlinuz --memory 30G --max-memory 30G"
 NEWEST = 2  # generation of CPUs
 
 
-def renew(world, hosts, hardware=f"cpus=16 mhz=3000 generation={NEWEST}"):
+def renew(world, hosts, hardware=f"cpus=16 mhz=3000 generation={NEWEST}", memory_mib=8192):
     for host in hosts:
-        Path(host.dir, "sim", "host.conf").write_text(f"{hardware} memory=8192 stream=0\n")
+        Path(host.dir, "sim", "host.conf").write_text(f"{hardware} memory={memory_mib} stream=0\n")
         reboot(world, host)
     wait_for("all hosts are back", lambda: all(knows_all(host, world.home) for host in world.home), 120)
     clock.sleep(60)  # They must have heard of each other's CPUs.
@@ -88,3 +89,22 @@ def the_rate_limit_is_lifted_only_while_a_busy_guest_talks(world):
     assert is_lifted_with("cpu=100 sends=1 receives=1")
     assert not is_lifted_with("cpu=100 sends=0 receives=0")
     assert not is_lifted_with("cpu=1 sends=1 receives=1")
+
+
+@case
+def a_link_is_measured_if_its_speed_decides(world):
+    """At the assumed speed, the copy of either job would outlast the shortage."""
+    renew(world, world.home, "cpus=4", memory_mib=400000)
+    renew(world, world.away, "cpus=16", memory_mib=400000)
+    for one, other in (world.home[0], world.away[0]), (world.away[0], world.home[0]):
+        card = other.json("federate", "--card")["card"]
+        must(world, one, f"federate {card} --guests 10 --memory 400G --cpu 3200")
+    for job in "ab":
+        must(world, world.home[0], f"env create {job} --guests 3 --vcpus 4 {LARGE}")
+        must(world, world.home[0], f"env allow {job} away")
+        for n in 1, 2, 3:
+            host_of(world, f"{job}-{n}").sim(f"load {job}-{n} cpu=400 used=22000")
+
+    must(world, world.home[0], "mode --domain auto")
+    wait_for("it is measured",
+             lambda: any("link to away carries" in h.violin("events") for h in world.home), 300, every=5)

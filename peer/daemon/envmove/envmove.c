@@ -317,6 +317,7 @@ void envmove_turn(struct daemon *d, vi_time now)
     envmoves_set_automatic(d->envmove->core, !strcmp(d->cfg.mode, "auto") && !host_paused(d));
     quotas_turn(d, now);
     lending_turn(d, now);
+    envmove_probe_turn(d, now);
     if (now >= d->envmove->warn_at)
         warn(d, now);
     if (rep.on != d->envmove->represents) {

@@ -99,4 +99,15 @@ void envmove_do_env_moves(struct daemon *d, struct rpc_call *call);
 void envmove_do_env_move_show(struct daemon *d, struct rpc_call *call);
 void envmove_do_env_move_cancel(struct daemon *d, struct rpc_call *call);
 
+/* ---- probe.c: the speed of links to other domains ---- */
+
+/* Is it a stream with which another domain measures the link? envmove_probe_stream() accepts it. */
+bool envmove_expects_probe(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
+                           size_t len);
+int envmove_probe_stream(struct daemon *d, bulk_done **done, void **done_arg);
+/* Tells the representative how fast a migration to that host of another domain was. */
+void envmove_link_measured(struct daemon *d, const struct vi_id *host, uint32_t kb_s);
+/* CALL_LINK: that, at the representative. */
+int envmove_link_told(struct daemon *d, const uint8_t *body, size_t len);
+
 #endif

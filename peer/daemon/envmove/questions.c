@@ -403,7 +403,6 @@ void envmove_settings(struct daemon *d, struct envmove_config *out)
         c.bandwidth_kbps = (double)d->cfg.migration_bandwidth * 1024;
     pace = (struct policy_pace){c.bandwidth_kbps, c.bandwidth_kbps, .pause_s = c.pause_s};
     handover_pace(d, NULL, NULL, true, &pace);
-    c.bandwidth_kbps = pace.memory_kb_s;
     c.pause_s = pace.pause_s;
     c.links = (unsigned)d->cfg.env_moves_at_once;
     c.per_host = c.links < 2 ? c.links : 2;
@@ -423,6 +422,8 @@ void envmove_settings(struct daemon *d, struct envmove_config *out)
                                      .load = load,
                                      .is_one_way = is_one_way,
                                      .domains = domains,
+                                     .link = envmove_link_speed,
+                                     .measure = envmove_measure,
                                      .look = look,
                                      .guest = guest,
                                      .job = job,

@@ -22,6 +22,8 @@ struct trial_result {
 /* Functions that the callers of this folder (policy, provisioning) set: those that decide about a
  * migration, and those that are told how it went. */
 struct handover_hooks {
+    /* A migration to that host of another domain was so fast. */
+    void (*link_measured)(struct daemon *d, const struct vi_id *host, uint32_t kb_s);
     /* At the destination: may this guest come, which that host has offered at that time? Returns 0,
      * or an error with its reason in why. HANDOVER_LOOKS: ask again in a moment, because this host
      * is just finding out how much room it has. */
@@ -168,6 +170,9 @@ void handover_copied(struct daemon *d, const struct hv_event *ev);
  * meant. */
 void handover_pace(const struct daemon *d, const struct vi_id *guest, const struct vi_id *host,
                    bool foreign, struct policy_pace *pace);
+/* The same for the link to another domain, by its key, in KiB/s; 0: not known. */
+double handover_link(const struct daemon *d, const struct vi_id *domain);
+void handover_learn_link(struct daemon *d, const struct vi_id *domain, uint32_t kb_s);
 int handover_pace_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                          size_t len, uint8_t *out);
 

@@ -12,7 +12,8 @@
 
 /* If the copy was expected to take longer, its error would hide what the pause takes beside it. */
 #define SHORT_COPY VI_SEC
-#define LEAST_DATA 0.05 /* of the disks' size */
+#define TELLS_LINK (100 * VI_MSEC) /* a shorter copy says little about the link */
+#define LEAST_DATA 0.05            /* of the disks' size */
 
 static const struct vi_id the_key;
 
@@ -60,6 +61,21 @@ void handover_pace(const struct daemon *d, const struct vi_id *guest, const stru
         return;
     q.members = (unsigned)gossip_alive(d->gossip) - 1;
     paces_expect(&d->streams->paces, &q, pace);
+}
+
+void handover_learn_link(struct daemon *d, const struct vi_id *domain, uint32_t kb_s)
+{
+    struct pace_sample s = {.bandwidth = (uint32_t)d->cfg.migration_bandwidth, .memory_kb_s = kb_s};
+
+    learn(d, &s, domain);
+}
+
+double handover_link(const struct daemon *d, const struct vi_id *domain)
+{
+    const struct pace_question q = {
+        .now = vi_clock_wall(), .host = domain, .bandwidth = (uint32_t)d->cfg.migration_bandwidth};
+
+    return paces_best(&d->streams->paces, &q);
 }
 
 vi_time handover_rest_of(const struct daemon *d, const struct vi_id *guest)
@@ -117,6 +133,8 @@ static void measured(struct daemon *d, const struct handover_effect *fx, const s
     if (!fx->err && r->stopped && r->copy < SHORT_COPY)
         s.beside_ms = milliseconds(t->pause - r->copy - rounds_scan_time(r));
     learn(d, &s, &fx->peer);
+    if (s.foreign && s.memory_kb_s && first >= TELLS_LINK)
+        d->streams->hooks->link_measured(d, &fx->peer, s.memory_kb_s);
 }
 
 int handover_pace_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,

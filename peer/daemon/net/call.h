@@ -58,6 +58,7 @@ enum call_method {
     CALL_VIEW = 32,        /* describe your host in detail, by pages (places/host_wire.h) */
     CALL_DRAIN = 34,       /* begin, end or describe your draining (policy/drain_wire.h) */
     CALL_CPU = 35,         /* what do guests get of your CPU? (places/cpus.c) */
+    CALL_LINK = 47,        /* a link to another domain has this speed (envmove/probe.c) */
     CALL_WHOSE = 36,       /* which of these guests have you? (places/whose.h) */
     CALL_OFFERS = 37,      /* which disks do you take? (handover/start.c) */
     CALL_GUEST_FILE = 38,  /* this guest's own file, by pages (guests/file_wire.h) */

@@ -67,6 +67,7 @@ unsigned senders_of_call(unsigned method)
     case CALL_MOVES:
     case CALL_HISTORY:
     case CALL_PACE:
+    case CALL_LINK:
     case CALL_RENEW:
     case CALL_REVOKED:
     case CALL_IMAGE_LACKS:

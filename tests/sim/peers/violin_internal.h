@@ -14,7 +14,8 @@ struct vn_view { /* another domain, as this host knows it */
     uint64_t version, summary_version, free_kb;
     double capacity_pct, demand_pct, claimed_pct;
     struct vi_id rep;
-    vi_time heard; /* 0: never */
+    vi_time heard;    /* 0: never */
+    vi_time measured; /* from then on the link's speed is known; 0: it wasn't asked for */
 };
 
 struct vn_host {

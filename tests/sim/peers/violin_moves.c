@@ -215,6 +215,29 @@ static int turn(void *arg, const struct vi_id *id, struct vi_id out[ENVMOVE_GUES
     return h->turns ? turns_planned(h->turns, id, out) : -1;
 }
 
+/* A host knows a link only once it has measured it. */
+static double link_speed(void *arg, const struct vi_id *domain)
+{
+    const struct vn_host *h = vn_of(arg);
+    const struct pw_scenario *s = h->v->pw->s;
+    unsigned d = vn_domain_of(h->v, domain);
+
+    if (d == PW_NOWHERE || !h->view[d].measured || vn_now(h) < h->view[d].measured)
+        return 0;
+    return s->wan_kbps > 0 ? s->wan_kbps : s->link_kbps;
+}
+
+static bool measure(void *arg, const struct vi_id *domain)
+{
+    const vi_time takes = 4 * VI_SEC;
+    struct vn_host *h = vn_of(arg);
+    unsigned d = vn_domain_of(h->v, domain);
+
+    if (d != PW_NOWHERE && !h->view[d].measured)
+        h->view[d].measured = vn_now(h) + takes;
+    return d != PW_NOWHERE && vn_now(h) < h->view[d].measured;
+}
+
 void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
 {
     struct vn_host *h = vn_of(sim);
@@ -222,8 +245,6 @@ void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
     c->range_high = h->v->pw->s->range_high;
     if (h->v->pw->s->without_waits)
         c->cooldown = 0;
-    /* As after a first move, which has measured the link. */
-    c->bandwidth_kbps = h->v->pw->s->wan_kbps > 0 ? h->v->pw->s->wan_kbps : h->v->pw->s->link_kbps;
     c->hooks = (struct envmove_hooks){.arg = sim,
                                       .kin = kin,
                                       .representative = representative,
@@ -231,6 +252,8 @@ void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
                                       .hosts = hosts,
                                       .load = load_of,
                                       .domains = domains,
+                                      .link = link_speed,
+                                      .measure = measure,
                                       .look = look,
                                       .guest = guest,
                                       .arriving = arriving,
