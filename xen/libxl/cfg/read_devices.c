@@ -354,6 +354,8 @@ static bool read_plain_screen(struct cfg_reading *r)
         const struct cfg_setting *s = cfg_take_as(r, keys[i], false);
 
         of.line = s ? s->line : vnc->line;
+        if (s && strchr(s->item[0].text, ','))
+            return cfg_refuse(r->found, of.line, "`%s` of a PV guest can't have a comma", s->key);
         if (s && !cfg_add_option(r, of, s->key, s->item[0].text))
             return false;
     }
