@@ -25,6 +25,12 @@ check-xen-create: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-create "$(PYTHON) tests/xen/check_create.py $(BUILD)/violin $(FACTS)"
 
+# Two real Xen hosts with different CPUs: a new guest can leave the newer one, and the rate limit follows its traffic.
+.PHONY: check-xen-cpus
+check-xen-cpus: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-cpus "$(PYTHON) tests/xen/check_cpus.py $(BUILD)/violin $(FACTS)"
+
 # Two real Xen hosts: guests with all options that go together move, and a table says what becomes of each option.
 .PHONY: check-xen-options
 check-xen-options: need-xen

@@ -157,10 +157,23 @@ static const char *why_not_here(struct backend *lx, const libxl_domain_config *c
     return why ? why : why_not_nics(lx, c);
 }
 
+/* A level that hides nothing on this host needn't be kept for reboots. */
+static char *give_needed(struct backend *lx, const struct hv_description *d, char *why, size_t cap)
+{
+    struct hv_description needed = *d;
+    struct hv_cpu level;
+    char names[160];
+
+    if (!hv_level_read(hv_option(d->options, HV_OPTION_LEVEL), &level) ||
+        !hv_cpu_exceeds(&lx->offer.most, &level, names, sizeof names))
+        hv_options_drop(needed.options, HV_OPTION_LEVEL);
+    return options_give(&needed, host_cpus(lx), why, cap);
+}
+
 int backend_give_options(struct backend *lx, const struct hv_description *d, libxl_domain_config *c,
                          char *why, size_t cap)
 {
-    char *json = options_give(d, host_cpus(lx), why, cap), *read;
+    char *json = give_needed(lx, d, why, cap), *read;
     const char *lacks;
     bool good;
 

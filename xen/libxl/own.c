@@ -132,7 +132,8 @@ void backend_step_dom0_weight(struct backend_op *op)
  * it waits for the next timer, which is up to 10 ms away (is_preemptable() in Xen's
  * xen/common/sched/credit2.c). Each message wakes dom0, and ranks that spin leave it no idle CPU.
  *
- * The operator's value is noted first, so that the next agent can restore it. */
+ * The operator's value is noted first, so that the next agent can restore it. One on Xen's
+ * command line is meant to last, and stays. */
 
 /* < 0: it isn't known. */
 static int rate_limit(struct backend *lx)
@@ -159,7 +160,9 @@ static bool set_rate_limit(struct backend *lx, int us)
 void backend_lift_rate_limit(struct backend_op *op)
 {
     struct backend *lx = op->lx;
-    int own = rate_limit(lx);
+    const libxl_version_info *v = libxl_get_version_info(lx->ctx);
+    bool is_chosen = v && v->commandline && strstr(v->commandline, "sched_ratelimit_us=");
+    int own = is_chosen ? -1 : rate_limit(lx);
     char text[16];
 
     snprintf(text, sizeof text, "%d", own);

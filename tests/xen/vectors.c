@@ -1,0 +1,31 @@
+/* For a guest: adds for ever with the best vector instructions that it sees at its start, and says
+ * so every second. It dies if a host lacks them. */
+#include <stdio.h>
+#include <time.h>
+
+typedef int vector __attribute__((vector_size(32)));
+
+static volatile vector sum;
+
+__attribute__((target("avx2"))) static void add_by_avx2(void)
+{
+    sum += (vector){1, 2, 3, 4, 5, 6, 7, 8};
+}
+
+static void add_by_sse2(void)
+{
+    sum += (vector){1, 2, 3, 4, 5, 6, 7, 8};
+}
+
+int main(void)
+{
+    const int has_avx2 = __builtin_cpu_supports("avx2");
+
+    for (unsigned second = 0;; second++) {
+        for (time_t began = time(NULL); time(NULL) == began;)
+            for (int i = 0; i < 10000; i++)
+                (has_avx2 ? add_by_avx2 : add_by_sse2)();
+        printf("adds by %s: %u\n", has_avx2 ? "avx2" : "sse2", second);
+        fflush(stdout);
+    }
+}
