@@ -33,8 +33,9 @@ def is_movable(world, guest):
 def new_guests_can_leave_the_newest_host(world):
     """Also after a migration and a reboot, and when they start while the other hosts are off."""
     clerk, other, newest = world.home
+    renew(world, [clerk, other], "cpus=2")
     renew(world, [newest])
-    assert "AVX512F" in must(world, clerk, f"env create e --guests 1 --vcpus 6 {SMALL}").output
+    assert "AVX512F" in must(world, clerk, f"env create e --guests 1 --vcpus 4 {SMALL}").output
     assert "AVX512F" in must(world, newest, "guest create one --env e --kernel vmlinuz --memory 64").output
     assert host_of(world, "e-1") is newest and sees(world, "e-1") == sees(world, "one") == 0
 
@@ -53,9 +54,10 @@ def new_guests_can_leave_the_newest_host(world):
 
 @case
 def a_guest_with_all_features_is_named(world):
-    clerk, _, newest = world.home
+    clerk, other, newest = world.home
+    renew(world, [clerk, other], "cpus=2")
     renew(world, [newest])
-    made = must(world, clerk, f"env create e --guests 1 --vcpus 6 --all-cpu-features yes {SMALL}")
+    made = must(world, clerk, f"env create e --guests 1 --vcpus 4 --all-cpu-features yes {SMALL}")
     assert "AVX" not in made.output and sees(world, "e-1") == NEWEST and not is_movable(world, "e-1")
     assert "no other host can take it" in must(world, newest, "guests").output
 
