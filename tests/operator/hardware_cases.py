@@ -71,6 +71,7 @@ def a_guest_with_all_features_is_named(world):
 def nodes_that_are_made_abroad_see_their_homes_features(world):
     renew(world, world.away)
     renew(world, world.home, "cpus=2")
+    must(world, world.home[0], "federate away --one-way yes")
     must(world, world.home[0], "mode --domain auto")
     must(world, world.home[0], f"env create e --guests 2 --vcpus 4 --allow away {SMALL}")
     assert host_of(world, "e-1") in world.away and sees(world, "e-1") == 0
