@@ -156,6 +156,11 @@ def jobs_beside(case):
     return jobs
 
 
+@explains("can't have an owner, since QEMU serves it as root")
+def is_an_emulated_pc(case):
+    return case.is_a("env grant") and case.action.lane.has_discs
+
+
 @explains(*JOBS)
 def the_table_of_jobs_says_so(case):
     """A job that must wait gives up only after its time, or if an outage or the move of an environment holds it up."""
