@@ -92,6 +92,12 @@ check-ansible: need-ansible
 	$(Q)$(MAKE) faults
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 ansible "$(PYTHON) tests/net/check_ansible.py"
 
+# Two groups run the example's Slurm, and want more than the site has.
+.PHONY: check-slurm
+check-slurm: need-slurm
+	$(Q)$(MAKE) faults
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 slurm "$(PYTHON) tests/net/check_slurm.py"
+
 # Hosts on which Docker, NetworkManager and firewalld change the network, too.
 .PHONY: check-neighbours
 check-neighbours:
@@ -209,7 +215,7 @@ LONG := $(addprefix long-,operator orders sim survive twice weeks net threads la
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
-	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-ansible check-neighbours \
+	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-ansible check-slurm check-neighbours \
 	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-disk-verify check-disk-lvm check-disk-costs check-xenstore check-agent check-freeze check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
 	    check-disk-replicas check-replica-kills check-disks check-disk-homes check-cloud check-cluster check-parked check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-operator:

@@ -43,7 +43,8 @@
           NUMBER("weight", 65535), LONG_TEXT("ramdisk"), LONG_TEXT("images"), LONG_TEXT("disks"),  \
           LONG_TEXT("cmdline"), TEXT("network"), TEXT("on_poweroff"), TEXT("on_reboot"),           \
           TEXT("on_crash"), FLAG("check"), NAME("host"), LONG_TEXT("allow"),                       \
-          NUMBER("run_time_s", ENV_RUN_TIME_MAX), OTHER("rules"), FLAG("all_cpu_features"))
+          NUMBER("run_time_s", ENV_RUN_TIME_MAX), OTHER("rules"), NUMBER("head_mib", UINT32_MAX),  \
+          NUMBER("head_vcpus", 128), FLAG("all_cpu_features"))
 
 const struct rpc_entry methods[] = {
     {"status", answers_do_status, RPC_READ, NULL},
@@ -183,9 +184,9 @@ const struct rpc_entry methods[] = {
      TAKES(NEEDED("name"), FLAG("force"))},
     {"env.make", edits_do_env_make, RPC_ROOT | RPC_ENVS | RPC_GUESTS, GUESTS},
     {"env.start", provision_do_env_start, RPC_ROOT | RPC_GUESTS,
-     TAKES(NEEDED("name"), NUMBER("run_time_s", ENV_RUN_TIME_MAX))},
+     TAKES(NEEDED("name"), LONG_TEXT("nodes"), NUMBER("run_time_s", ENV_RUN_TIME_MAX))},
     {"env.stop", provision_do_env_stop, RPC_ROOT | RPC_GUESTS,
-     TAKES(NEEDED("name"), FLAG("force"))},
+     TAKES(NEEDED("name"), LONG_TEXT("nodes"), FLAG("force"))},
     {"env.shrink", provision_do_env_shrink, RPC_ROOT | RPC_ENVS | RPC_GUESTS,
      TAKES(NEEDED("name"), NUMBER("from", PROVISION_GUESTS + 1), FLAG("force"))},
     {"env.resize", edits_do_env_resize, RPC_ROOT | RPC_ENVS | RPC_GUESTS,
@@ -206,7 +207,8 @@ const struct rpc_entry methods[] = {
            NUMBER("max_vcpus", GRANT_VCPUS_MAX), NUMBER("max_disk_mib", UINT32_MAX),
            NUMBER("until", GRANT_UNTIL_MAX), LONG_NAME("include"), FLAG("rebuild"),
            NUMBER("max_snapshots", GRANT_SNAPSHOTS_MAX), LONG_TEXT("user_data"),
-           LONG_TEXT("added_keys"), FLAG("keep_guests"))},
+           LONG_TEXT("added_keys"), FLAG("keep_guests"), LONG_TEXT("start_keys"),
+           NUMBER("max_running_vcpus", GRANT_RUNNING_MAX))},
     {"env.ungrant", owners_do_env_ungrant, RPC_ROOT, TAKES(NEEDED("name"))},
     {"env.grants", owners_do_env_grants, RPC_READ, NULL},
     {"env.limit", answers_do_env_limit, RPC_ROOT,
@@ -224,7 +226,7 @@ const struct rpc_entry methods[] = {
      TAKES(NEEDED("name"), NUMBER("number", ENV_RULES))},
     {"env.rules", places_do_env_rules, RPC_READ, TAKES(NEEDED("name"))},
     {"env.priority", places_do_env_priority, RPC_ROOT,
-     TAKES(NEEDED("name"), NUMBER("priority", ENV_PRIORITY_MAX))},
+     TAKES(NEEDED("name"), NUMBER("priority", ENV_PRIORITY_MAX), NUMBER("shares", ENV_SHARES_MAX))},
     {"env.protect", answers_do_env_protect, RPC_ROOT,
      TAKES(NEEDED("name"), FLAG("disks"), NUMBER("witnesses", UINT16_MAX), OTHER("only"),
            OTHER("without"), FLAG("all"))},

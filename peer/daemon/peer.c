@@ -308,6 +308,7 @@ static void load_all(struct daemon *d)
     sleep_load(d);
     remote_mode_load(d);
     provision_use_surveyor(d, remote_survey_for_job); /* operations that resume may need it */
+    provision_use_sender(d, policy_off_send);
     provision_use_standbys(d, protect_say_orphaned_node);
     operations_load(d);
     selftests_load(d);

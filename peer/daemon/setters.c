@@ -32,6 +32,7 @@ static void describe_settings(struct daemon *d, const char *name, struct vi_writ
     vi_write_uint(w, e->migration.run_time_s);
     vi_write_bool(w, envs_is_locked(e));
     vi_write_uint(w, e->priority);
+    vi_write_uint(w, e->def.shares);
 }
 
 static void describe_rules(struct daemon *d, const char *name, struct vi_writer *w)
@@ -90,6 +91,7 @@ static void describe_grant(struct daemon *d, const char *name, struct vi_writer 
     vi_write_bin(w, g->guests.named, g->guests.n * sizeof g->guests.named[0]);
     vi_write_bool(w, g->may_rebuild);
     vi_write_uint(w, g->max_snapshots);
+    vi_write_uint(w, g->max_running_vcpus);
 }
 
 static void describe_replicas(struct daemon *d, const char *name, struct vi_writer *w)

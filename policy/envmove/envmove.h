@@ -359,6 +359,8 @@ struct envmove_split {
     unsigned at_home, abroad;
 };
 bool envmove_split_next(const struct envmoves *s, unsigned *pos, struct envmove_split *out);
+/* The domain of the environment's latest move, if an operator has ordered that. Else NULL. */
+const struct vi_id *envmove_ordered_domain(struct envmoves *s, const struct vi_id *env);
 
 enum envmove_part { ENVMOVE_LEAD = 1, ENVMOVE_ROOM, ENVMOVE_GRANT, ENVMOVE_LEASE };
 enum envmove_phase {

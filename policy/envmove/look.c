@@ -386,10 +386,10 @@ static void next_choice(struct envmoves *s, vi_time now)
         if (c->visits) /* or its home would take that for an order */
             envmove_mark_by_policy(&id, &c->env);
         if (n > 0 && !s->cfg.automatic) {
-            envmove_tell(
-                s, &id, &c->env,
-                "would move to another domain: its %u guests would gain %.0f CPU seconds for %.0f",
-                c->load.guests, c->gain_s * part, c->cost_s);
+            envmove_tell(s, &id, &c->env,
+                         "would move to another domain: its %u guests would gain %.0f CPU seconds, "
+                         "and it costs %.0f",
+                         c->load.guests, c->gain_s * part, c->cost_s);
             envmove_would(s, &domains[0]);
             asked = true;
             break;
@@ -400,10 +400,10 @@ static void next_choice(struct envmoves *s, vi_time now)
             l->cpu_part = part;
             l->speed = c->speed;
             l->least_speed = c->load.busy_pct > 0 ? fmin(1, WORTHWHILE * c->load.served / part) : 0;
-            envmove_tell(
-                s, &id, &c->env,
-                "the domain is overloaded: its %u guests would gain %.0f CPU seconds for %.0f",
-                c->load.guests, c->gain_s * part, c->cost_s);
+            envmove_tell(s, &id, &c->env,
+                         "the domain is overloaded: its %u guests would gain %.0f CPU seconds, and "
+                         "it costs %.0f",
+                         c->load.guests, c->gain_s * part, c->cost_s);
             envmove_expect(s, (struct policy_outlook){c->load.served, part});
             s->choice_asked = true;
             return;

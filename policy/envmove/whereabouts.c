@@ -31,6 +31,13 @@ struct envmove_tracked *envmove_tracked(struct envmoves *s, const struct vi_id *
     return NULL;
 }
 
+const struct vi_id *envmove_ordered_domain(struct envmoves *s, const struct vi_id *env)
+{
+    const struct envmove_tracked *t = envmove_tracked(s, env);
+
+    return t && !t->is.by_policy ? &t->is.domain : NULL;
+}
+
 bool envmove_may_be_abroad(const struct envmoves *s, const struct vi_id *env)
 {
     struct envmove_env e = {0};

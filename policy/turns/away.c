@@ -29,7 +29,7 @@ static struct turn_link *link_to(struct turn_book *b, const struct vi_id *domain
 
 static double delay_s(const struct turn_job *j, double kb_s)
 {
-    return ABROAD_S + (double)(j->shape.running * j->shape.copied_kb) / kb_s;
+    return ABROAD_S + (double)(j->shape.nodes * j->shape.copied_kb) / kb_s;
 }
 
 double turn_away_least_s(const struct turns *s, const struct turn_job *j)

@@ -248,30 +248,26 @@ static bool may_wish(const struct turns *s, const struct turn_job *j, const stru
     return domain && (!h->domains.allows || h->domains.allows(h->domains.arg, &j->env, domain));
 }
 
-static void expect_stopped_nodes(struct turn_book *b, vi_time now, struct turn_job *j)
-{
-    for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++)
-        if (h->used && turn_place_nodes_on(&j->wish.request.at, &h->id))
-            (void)turn_spot_of(j, h, now);
-}
-
 static void begin_attempt(struct turns *s, vi_time now, struct turn_job *j,
                           const struct turn_wish *w)
 {
     bool had_wish = j->wish.request.kind != TURN_WISH_NONE;
 
-    if (had_wish && w->request.kind != TURN_WISH_NONE)
+    /* The nodes of the start before may not be reported yet. */
+    if (j->is_planned && w->request.kind == TURN_WISH_START && !w->is_taken)
+        j->is_plan_older = true;
+    else if (had_wish && w->request.kind != TURN_WISH_NONE)
         turn_plan_end(j);
     if (had_wish)
         turn_away_end(s, now, j, w->request.was_refused);
     j->wish = *w;
     j->wished_at = now;
+    j->ran_at_wish = j->shape.running;
+    j->judged_at = 0;
     j->answer = (struct turn_answer){0};
 
     if (w->request.kind != TURN_WISH_NONE && now > s->book->refreshed + VI_SEC)
         refresh_hosts(s, now);
-    if (w->request.kind == TURN_WISH_START && vi_id_is_zero(&w->request.domain))
-        expect_stopped_nodes(s->book, now, j);
 }
 
 /* A job has one wish at a time. Whoever gets no answer asks again. */

@@ -108,7 +108,7 @@ static void count_what_jobs_have(struct turn_book *b)
 
 static int claim_at(const struct turn_job *j, const struct turn_spot *x)
 {
-    bool has_all = x->part.gets == x->is.running + x->is.stopped;
+    bool has_all = x->part.gets == x->is.running;
 
     return (int)(j->is_planned && !has_all ? x->part.gets * j->shape.node_vcpus : x->is.vcpus);
 }
@@ -194,6 +194,35 @@ static void take_picks(struct decision *d)
     claim(d, true);
 }
 
+/* Stopped nodes only take their disks along. Those that can't fit anywhere start where they are, or
+ * they would wait for ever. */
+static bool fit_stopped_nodes(struct decision *d, struct turn_quote *out)
+{
+    const struct turn_job *j = d->j;
+    struct turn_quote elsewhere;
+    bool stay = j->wish.request.stays || (j->never && !turn_away_why(j));
+    bool may_move = !stay && turn_fit(d->b, d->position, &elsewhere);
+    double cost = may_move ? turn_cost(d->b, j, &elsewhere, rearranging_s(d->b, j)) : INFINITY;
+
+    if (turn_fit_in_place(d->b, d->position, stay, out) && turn_cost(d->b, j, out, 0) <= cost)
+        return true;
+    return may_move && turn_fit(d->b, d->position, out);
+}
+
+static bool fit(struct decision *d, struct turn_quote *out)
+{
+    return turn_job_starts_nodes(d->j) ? fit_stopped_nodes(d, out)
+                                       : turn_fit(d->b, d->position, out);
+}
+
+/* Until the jobs so far make room. 0: not known. */
+static double waiting_s(const struct decision *d)
+{
+    bool waits_for_jobs = isfinite(d->first_end_s) && !d->j->never && d->j->why != TURN_WHY_GUESTS;
+
+    return waits_for_jobs ? fmax(d->first_end_s, d->cpu_s / fmax(d->b->cpus, 1)) : 0;
+}
+
 static bool is_ideal(const struct decision *d, const struct turn_quote *q)
 {
     struct turn_quote ideal = turn_ideal(d->b, d->j);
@@ -207,13 +236,15 @@ static void take_best_place(struct decision *d, double cost, double loss)
 {
     struct turn_job *j = d->j;
     struct turn_quote ideal = turn_ideal(d->b, j), here;
-    bool fits = turn_fit(d->b, d->position, &here);
-    double copy_s = fits && j->shape.running ? rearranging_s(d->b, j) : 0;
+    bool fits = fit(d, &here);
+    double copy_s = fits && (j->shape.running || j->shape.copied_kb) ? rearranging_s(d->b, j) : 0;
     bool is_other_place = fits && (copy_s > 0 || !j->shape.running);
     bool is_better = is_other_place && turn_cost(d->b, j, &here, loss * copy_s) < cost;
 
     if (is_better)
         cost = turn_cost(d->b, j, &here, loss * copy_s);
+    else if (turn_job_starts_nodes(j) && waiting_s(d) > 0) /* their disks may take longer */
+        cost = turn_cost(d->b, j, &ideal, turn_expected_s(waiting_s(d)));
 
     bool may_gain_abroad = !(is_better && is_ideal(d, &here)) &&
                            turn_cost(d->b, j, &ideal, turn_away_least_s(d->s, j)) < cost;
@@ -327,31 +358,17 @@ static bool exceeds_limits(const struct turn_book *b, struct turn_job *j)
     return true;
 }
 
-/* Stopped nodes only take their disks along. */
-static bool fit_stopped_nodes(struct decision *d, struct turn_quote *out)
-{
-    const struct turn_job *j = d->j;
-    struct turn_quote elsewhere;
-    bool may_move = j->shape.is_movable && !j->shape.running && d->now >= j->stays_until &&
-                    turn_fit(d->b, d->position, &elsewhere);
-    double cost = may_move ? turn_cost(d->b, j, &elsewhere, rearranging_s(d->b, j)) : INFINITY;
-
-    if (turn_fit_in_place(d->b, d->position, out) && turn_cost(d->b, j, out, 0) <= cost)
-        return true;
-    return may_move && turn_fit(d->b, d->position, out);
-}
-
 /* The nodes that come from another domain may not suit each host. */
 static bool fit_nodes(struct decision *d, struct turn_quote *out)
 {
     const struct turns_hooks *hooks = &d->s->cfg.hooks;
     struct turn_host *all = d->b->host, *end = all + d->b->n_hosts;
     if (!hooks->avoids || d->j->wish.request.kind != TURN_WISH_MOVE)
-        return turn_fit(d->b, d->position, out);
+        return fit(d, out);
 
     for (struct turn_host *h = all; h < end; h++)
         h->is_avoided = hooks->avoids(hooks->domains.arg, &d->j->env, &h->id);
-    bool fits = turn_fit(d->b, d->position, out);
+    bool fits = fit(d, out);
     for (struct turn_host *h = all; h < end; h++)
         h->is_avoided = false;
     return fits;
@@ -360,12 +377,11 @@ static bool fit_nodes(struct decision *d, struct turn_quote *out)
 static void place_for_asker(struct decision *d)
 {
     struct turn_job *j = d->j;
-    bool starts = j->wish.request.kind == TURN_WISH_START;
     struct turn_quote q;
     if (!j->is.at_home && exceeds_limits(d->b, j))
         return;
 
-    if (!(starts ? fit_stopped_nodes(d, &q) : fit_nodes(d, &q)))
+    if (!fit_nodes(d, &q))
         answer(j, ANSWER_WAITS);
     else if (j->wish.is_firm && q.harm <= j->wish.most_harm + HARM_ROUNDED)
         take_picks(d);
@@ -395,17 +411,13 @@ static void close_hosts_if_overdue(struct decision *d)
 static void go_on_waiting(struct decision *d)
 {
     struct turn_job *j = d->j;
+    bool is_hopeless = j->never && !turn_away_why(j);
+    bool stays = is_hopeless && turn_job_starts_nodes(j);
 
-    if (j->wish.request.kind != TURN_WISH_START && d->now >= j->judged_at + d->s->cfg.period) {
-        j->never = turn_never_fits(d->b, j);
-        j->judged_at = d->now;
-    }
-    if (j->never)
-        j->why = turn_away_why(j) ? turn_away_why(j) : j->never;
-    answer(j, j->never && !turn_away_why(j) ? ANSWER_NEVER : ANSWER_WAITS);
-
-    bool waits_for_jobs = isfinite(d->first_end_s) && !j->never && j->why != TURN_WHY_GUESTS;
-    j->until_s = waits_for_jobs ? fmax(d->first_end_s, d->cpu_s / fmax(d->b->cpus, 1)) : 0;
+    if (j->never && !stays)
+        j->why = is_hopeless ? j->never : turn_away_why(j);
+    answer(j, is_hopeless && !stays ? ANSWER_NEVER : ANSWER_WAITS);
+    j->until_s = waiting_s(d);
     close_hosts_if_overdue(d);
 }
 
@@ -421,20 +433,89 @@ static void grant_wish(struct decision *d)
         return;
 
     answer(j, ANSWER_WAITS);
-    if (r->kind == TURN_WISH_START && turn_job_awaits_reports(d->b, d->now, j))
-        return;
+    if (!j->judged_at || d->now >= j->judged_at + d->s->cfg.period) {
+        j->never = turn_never_fits(d->b, j);
+        j->judged_at = d->now;
+    }
 
-    /* Nodes of it are here already, or the hosts of its stopped ones are silent. */
-    bool is_unplaceable = r->kind == TURN_WISH_START ? !j->shape.nodes : j->shape.running > 0;
-    if (j->wish.is_taken || (is_unplaceable && r->kind != TURN_WISH_MOVE))
+    if (j->wish.is_taken || (j->shape.running && r->kind != TURN_WISH_MOVE))
         answer(j, ANSWER_PLACED);
-    else if (is_own && r->kind == TURN_WISH_MAKE)
-        take_best_place(d, INFINITY, 0);
-    else if (!is_unplaceable)
+    else if (is_own && !r->stays)
+        take_best_place(d, INFINITY, turn_job_starts_nodes(j));
+    else if (!j->shape.running)
         place_for_asker(d);
 
     if (!j->is_planned && !turn_away_is_chosen(j) && j->answer.is == ANSWER_WAITS)
         go_on_waiting(d);
+}
+
+/* ---- further nodes of a job that runs, as a batch system starts them ---- */
+
+static void add_running(const struct turn_job *j, int sign)
+{
+    const struct turn_spot *x;
+
+    EACH_SPOT (j, x)
+        x->host->ahead += sign * (int)x->is.vcpus;
+}
+
+/* They take only free CPUs, since the job's rank doesn't count them. Idle nodes keep theirs. */
+static bool fit_further_nodes(struct decision *d, struct turn_quote *q)
+{
+    struct turn_job *j = d->j;
+    const struct turn_shape has = j->shape;
+    const struct turn_request *r = &j->wish.request;
+    const struct turn_spot *x;
+
+    j->shape.nodes += r->nodes;
+    j->shape.vcpus += r->nodes * r->vcpus;
+    bool fits = j->is.at_home || !exceeds_limits(d->b, j);
+
+    j->shape.nodes = r->nodes;
+    j->shape.vcpus = r->nodes * r->vcpus;
+    j->shape.running = 0;
+    j->never = TURN_WHY_NONE;
+    add_running(j, 1);
+    fits = fits && fit_stopped_nodes(d, q) && q->harm <= 0;
+    add_running(j, -1);
+    d->b->most_nodes[has.node_vcpus] = -1;
+    j->shape = has;
+
+    EACH_SPOT (j, x)
+        x->host->picks += x->is.running;
+    return fits;
+}
+
+static bool has_changed_since_wish(const struct turn_job *j)
+{
+    return j->wish.is_firm && j->shape.running != j->ran_at_wish;
+}
+
+static bool adds_nodes(const struct turn_job *j)
+{
+    return turn_job_starts_nodes(j) && !j->wish.is_taken &&
+           (j->shape.running || has_changed_since_wish(j));
+}
+
+static void add_nodes(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    struct turn_answer a = {.is = ANSWER_WAITS};
+
+    if (has_changed_since_wish(j))
+        a.why = TURN_WHY_CHANGED;
+    else if (j->shape.running + j->wish.request.nodes > TURN_NODES)
+        a.is = ANSWER_PLACED; /* no plan has so many */
+    else if (turn_away_is_leaving(j) || !has_its_cpus(j) || !fit_further_nodes(d, &a.quote))
+        a.why = j->why == TURN_WHY_NONE || j->why == TURN_WHY_GUESTS ? TURN_WHY_JOBS : j->why;
+    else if (j->wish.is_firm)
+        take_picks(d);
+    else
+        a.is = ANSWER_QUOTE;
+
+    if (!j->is_planned && j->shape.is_active)
+        go_on_or_wait(d);
+    j->answer = a;
 }
 
 static void consider(struct decision *d)
@@ -449,6 +530,8 @@ static void consider(struct decision *d)
     j->why = TURN_WHY_NONE;
     if (j->is_planned)
         claim(d, false);
+    else if (adds_nodes(j))
+        add_nodes(d);
     else if (j->shape.is_active)
         go_on_or_wait(d);
     else if (turn_job_is_wished(j))
@@ -456,9 +539,11 @@ static void consider(struct decision *d)
     else if (!turn_away_follow(d->s, d->now, j))
         turn_away_end(d->s, d->now, j, false);
 
-    if (j->is_planned)
+    if (j->is_plan_older)
+        answer(j, ANSWER_WAITS);
+    else if (j->is_planned)
         answer(j, turn_plan_is_ready(j) ? ANSWER_PLACED : ANSWER_PLACING);
-    else if (j->shape.is_active && (kind == TURN_WISH_MAKE || kind == TURN_WISH_START))
+    else if (j->shape.is_active && kind == TURN_WISH_MAKE)
         answer(j, ANSWER_PLACED); /* another order has given it its turn */
     if (j->shape.is_active || (j->wish.is_firm && !turn_away_is_chosen(j)))
         d->cpu_s += j->shape.vcpus * turn_left_s(j);

@@ -241,10 +241,11 @@ static void begin_quote(struct turn_book *b, const struct turn_job *j)
 
     EACH_HOST (b, h) {
         h->released = 0;
-        h->own = h->picks = 0;
+        h->picks = 0;
+        h->own = turn_job_starts_nodes(j) ? turn_place_nodes_on(&j->wish.request.at, &h->id) : 0;
     }
-    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
-        x->host->own = x->is.running + x->is.stopped;
+    for (const struct turn_spot *x = j->spot; j->shape.running && x < j->spot + j->n_spots; x++)
+        x->host->own = x->is.running;
 }
 
 /* Adds another job's CPUs to those that this one may take. */
@@ -352,33 +353,39 @@ bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
     return true;
 }
 
-bool turn_fit_in_place(struct turn_book *b, unsigned position, struct turn_quote *out)
+static enum turn_why why_not_in_place(const struct turn_job *j, const struct turn_host *h,
+                                      bool stay)
+{
+    unsigned needs = h->own * j->shape.node_vcpus;
+
+    if ((int)(stay ? vi_lesser(needs, h->is.all_cpus) : needs) > turn_cpus_for(j, h) - h->ahead)
+        return h->ahead ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
+    if ((int64_t)(h->own * j->shape.node_kb) > h->free_kb)
+        return TURN_WHY_MEMORY;
+    return h->closed_s > 0 && turn_left_s(j) > h->closed_s ? TURN_WHY_JOBS : TURN_WHY_NONE;
+}
+
+bool turn_fit_in_place(struct turn_book *b, unsigned position, bool stay, struct turn_quote *out)
 {
     struct turn_job *j = b->order[position];
-
-    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
-        const struct turn_host *h = x->host;
-        int needs = (int)vi_lesser(x->is.vcpus, h->is.all_cpus); /* or it would wait for ever */
-
-        if (needs > 0 && needs > turn_cpus_for(j, h) - h->ahead) {
-            j->why = h->ahead ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
-            return false;
-        }
-        if (x->is.stopped && (int64_t)(x->is.stopped * x->is.node_kb) > h->free_kb) {
-            j->why = TURN_WHY_MEMORY;
-            return false;
-        }
-        if (needs > 0 && h->closed_s > 0 && turn_left_s(j) > h->closed_s) {
-            j->why = TURN_WHY_JOBS;
-            return false;
-        }
-    }
+    enum turn_why why = TURN_WHY_NONE;
+    struct turn_host *h;
+    unsigned found = 0;
 
     begin_quote(b, j);
-    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
-        x->host->picks = x->host->own;
+    EACH_HOST (b, h) {
+        h->picks = h->own;
+        found += h->own;
+        if (h->own && !why)
+            why = why_not_in_place(j, h, stay);
+    }
+    if (found < (stay ? 1 : j->shape.nodes))
+        why = TURN_WHY_GUESTS;
+
+    if (why && (stay || !j->why))
+        j->why = why;
     *out = quote_of(b, position);
-    return true;
+    return !why;
 }
 
 bool turn_fit_alone(struct turn_book *b, const struct turn_job *j)

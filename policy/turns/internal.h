@@ -135,8 +135,9 @@ struct turn_job {
     struct turn_wish wish;
     struct vi_id asker; /* that one's domain; zero: this one */
     struct turn_answer answer;
-    vi_time wished_at;   /* since when; after the wish, when it has ended */
-    enum turn_why never; /* why it can't fit this domain, as of `judged_at` */
+    vi_time wished_at;    /* since when; after the wish, when it has ended */
+    unsigned ran_at_wish; /* nodes */
+    enum turn_why never;  /* why it can't fit this domain, as of `judged_at` */
     vi_time judged_at;
 
     /* The latest decision. */
@@ -148,6 +149,7 @@ struct turn_job {
 
     /* CPUs are kept for nodes that are to be made, started or migrated. */
     bool is_planned, is_confirmed, has_failed;
+    bool is_plan_older; /* than the start that is wished, which waits for its end */
     vi_time planned_at, progress_at;
     unsigned to_arrive;  /* nodes, at `progress_at` */
     vi_time stays_until; /* it doesn't look for another place before */
@@ -255,8 +257,7 @@ void turn_decide_by(struct turn_book *b, vi_time when);
 void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double passed_s);
 /* Does somebody wait for a place for it, or for a quote? */
 bool turn_job_is_wished(const struct turn_job *j);
-/* May a host still report its stopped nodes? */
-bool turn_job_awaits_reports(struct turn_book *b, vi_time now, const struct turn_job *j);
+bool turn_job_starts_nodes(const struct turn_job *j);
 /* Keeps the hosts' `picks` for it. False: there is no memory. */
 bool turn_plan_begin(struct turn_book *b, vi_time now, struct turn_job *j);
 void turn_plan_end(struct turn_job *j);
@@ -284,8 +285,8 @@ double turn_cost(const struct turn_book *b, const struct turn_job *j, const stru
 /* The best place for the job at `position` of the order, in the hosts' `picks`. False: there is
  * none, and the job's `why` has the cause. */
 bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out);
-/* The same for its present place. */
-bool turn_fit_in_place(struct turn_book *b, unsigned position, struct turn_quote *out);
+/* The same for the hosts of its stopped nodes. If they `stay`, they may be too many for a host. */
+bool turn_fit_in_place(struct turn_book *b, unsigned position, bool stay, struct turn_quote *out);
 /* Picks a place as if there were no other job. */
 bool turn_fit_alone(struct turn_book *b, const struct turn_job *j);
 /* TURN_WHY_NONE if it would fit the domain without any guest. */
@@ -307,7 +308,7 @@ bool turn_away_ask(struct turns *s, vi_time now, struct turn_job *j);
 bool turn_away_choose(struct turns *s, vi_time now, struct turn_job *j, double cost);
 /* The least that going to any other domain delays it. */
 double turn_away_least_s(const struct turns *s, const struct turn_job *j);
-/* Its stopped nodes are in that domain, so it waits there. */
+/* Its nodes must be in that domain, so it waits there. */
 void turn_away_bind(vi_time now, struct turn_job *j, const struct vi_id *domain);
 /* It wants nothing of other domains any more. `is_refused`: the chosen one has let it down. */
 void turn_away_end(const struct turns *s, vi_time now, struct turn_job *j, bool is_refused);

@@ -21,28 +21,14 @@
 #define REST_PERIODS 6             /* between two moves, doubled by each failure */
 #define REST_MOST    VI_HOUR
 
-static unsigned nodes_at(const struct turn_spot *x)
-{
-    return x->is.running + x->is.stopped;
-}
-
 bool turn_job_is_wished(const struct turn_job *j)
 {
     return j->wish.request.kind != TURN_WISH_NONE;
 }
 
-static bool counts_stopped(const struct turn_job *j)
+bool turn_job_starts_nodes(const struct turn_job *j)
 {
-    return j->wish.request.kind == TURN_WISH_START && vi_id_is_zero(&j->wish.request.domain);
-}
-
-bool turn_job_awaits_reports(struct turn_book *b, vi_time now, const struct turn_job *j)
-{
-    turn_decide_by(b, j->wished_at + ANSWER_WITHIN);
-    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
-        if (now < j->wished_at + ANSWER_WITHIN && !nodes_at(x))
-            return true;
-    return false;
+    return j->wish.request.kind == TURN_WISH_START;
 }
 
 void turn_job_rest(const struct turns *s, vi_time now, struct turn_job *j, bool has_failed)
@@ -76,7 +62,7 @@ static void add_report(struct turn_shape *sum, const struct turn_spot *x)
 {
     const struct turn_report *r = &x->is;
 
-    sum->nodes += nodes_at(x);
+    sum->nodes += x->is.running;
     sum->running += r->running;
     sum->hosts += r->running > 0;
     sum->vcpus += r->vcpus;
@@ -90,7 +76,27 @@ static void add_report(struct turn_shape *sum, const struct turn_spot *x)
     sum->may_be_parked &= !r->running || x->host->is.parks;
 }
 
-static void sum_up(struct turn_job *j)
+static void add_stopped(const struct turns *s, struct turn_job *j)
+{
+    const struct turn_request *r = &j->wish.request;
+    const struct policy_pace pace = policy_pace(s->cfg.policy, &(struct vi_id){0}, NULL);
+    struct turn_shape *sum = &j->shape;
+
+    sum->node_vcpus = (unsigned)vi_greater(sum->node_vcpus, r->vcpus);
+    sum->node_kb = vi_greater(sum->node_kb, r->kb);
+    sum->copied_kb = r->disk_kb;
+    sum->copy_s = (uint32_t)fmin(ceil(policy_pace_seconds(&pace, 0, r->disk_kb)), UINT32_MAX);
+    sum->is_movable = false; /* a job has one plan at a time */
+    if (sum->running && !j->is_planned)
+        return;
+
+    sum->nodes = r->nodes;
+    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+        sum->nodes += x->part.had;
+    sum->vcpus = sum->nodes * sum->node_vcpus;
+}
+
+static void sum_up(const struct turns *s, struct turn_job *j)
 {
     const struct turn_request *r = &j->wish.request;
     struct turn_shape *sum = &j->shape;
@@ -103,7 +109,7 @@ static void sum_up(struct turn_job *j)
                                .is_movable = j->terms.run_time_s && !j->terms.has_rules,
                                .may_be_parked = j->terms.run_time_s};
     for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
-        if (nodes_at(x))
+        if (x->is.running)
             add_report(sum, x);
     sum->is_movable &= sum->nodes <= TURN_NODES;
 
@@ -115,6 +121,8 @@ static void sum_up(struct turn_job *j)
         sum->vcpus = r->nodes * r->vcpus;
         sum->least_hosts = (unsigned)vi_lesser(r->apart, r->nodes);
     }
+    if (turn_job_starts_nodes(j))
+        add_stopped(s, j);
 }
 
 /* A node that migrates may be reported by two hosts, or by none. */
@@ -138,7 +146,7 @@ void turn_plan_end(struct turn_job *j)
         x->part = (struct turn_part){0};
     if (j->is_planned)
         j->has_turn = j->shape.is_active && !j->is_parked;
-    j->is_planned = j->is_confirmed = j->has_failed = false;
+    j->is_planned = j->is_confirmed = j->has_failed = j->is_plan_older = false;
 }
 
 bool turn_plan_begin(struct turn_book *b, vi_time now, struct turn_job *j)
@@ -148,8 +156,8 @@ bool turn_plan_begin(struct turn_book *b, vi_time now, struct turn_job *j)
             return false;
 
     for (struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
-        if (x->host->picks || nodes_at(x))
-            x->part = (struct turn_part){true, nodes_at(x), x->host->picks};
+        if (x->host->picks || x->is.running)
+            x->part = (struct turn_part){true, x->is.running, x->host->picks};
     j->is_planned = true;
     j->is_confirmed = j->has_failed = false;
     j->planned_at = j->progress_at = now;
@@ -197,8 +205,8 @@ static struct progress progress_of(const struct turn_job *j)
 
     for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
         p.planned += x->part.gets;
-        p.to_send += (unsigned)vi_excess(nodes_at(x), x->part.gets);
-        p.to_arrive += (unsigned)vi_excess(x->part.gets, nodes_at(x));
+        p.to_send += (unsigned)vi_excess(x->is.running, x->part.gets);
+        p.to_arrive += (unsigned)vi_excess(x->part.gets, x->is.running);
         p.is_rearranged |= x->part.had > x->part.gets;
     }
     return p;
@@ -223,7 +231,8 @@ static void follow_plan(struct turns *s, vi_time now, struct turn_job *j)
     bool has_stalled =
         is_migrating && now - j->progress_at > STALLED + 10 * VI_SEC * j->shape.copy_s;
     bool is_complete = !is_migrating && j->shape.running >= p.planned;
-    bool is_wanted = turn_job_is_wished(j) || (is_migrating && j->shape.is_active);
+    bool is_wanted =
+        (turn_job_is_wished(j) && !j->is_plan_older) || (is_migrating && j->shape.is_active);
     vi_time lingers_until = j->wished_at + PLAN_LINGERS;
 
     if (j->has_failed || has_stalled || is_complete) {
@@ -260,7 +269,7 @@ void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double pa
         turn_away_end(s, now, j, false);
     }
     forget_silent_hosts(s, now, j);
-    sum_up(j);
+    sum_up(s, j);
     count_nodes(now, j);
 
     if (!turns_knows_all(s, now)) {
@@ -282,10 +291,10 @@ void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double pa
 static const struct turn_spot *destination_of(const struct turn_job *j,
                                               const struct turn_spot *from)
 {
-    uint64_t number = vi_excess(from->part.had, nodes_at(from));
+    uint64_t number = vi_excess(from->part.had, from->is.running);
 
-    if (!j->is_confirmed || !from->part.is_planned || nodes_at(from) <= from->part.gets ||
-        nodes_at(from) > from->part.had)
+    if (!j->is_confirmed || !from->part.is_planned || from->is.running <= from->part.gets ||
+        from->is.running > from->part.had)
         return NULL;
 
     for (const struct turn_spot *x = j->spot; x < from; x++)
@@ -302,7 +311,7 @@ static const struct turn_spot *destination_of(const struct turn_job *j,
 static struct turn_order order_for(const struct turn_job *j, const struct turn_spot *x)
 {
     const struct turn_spot *to = destination_of(j, x);
-    struct turn_order order = {.counts_stopped = counts_stopped(j)};
+    struct turn_order order = {0};
     if (!x->is.running && !x->part.is_planned)
         return order;
 
@@ -314,7 +323,7 @@ static struct turn_order order_for(const struct turn_job *j, const struct turn_s
         order.parked_for = j->parked_for;
     if (to) {
         order.sends_to = to->host->id;
-        order.sends_at = nodes_at(x);
+        order.sends_at = x->is.running;
     }
     return order;
 }
@@ -327,7 +336,7 @@ static vi_time give_orders(struct turns *s, vi_time now, struct turn_job *j)
         struct turn_spot *x = &j->spot[i];
         struct turn_msg m = {TURN_MSG_ORDER, j->env, .times = turn_times_of(j),
                              .order = order_for(j, x)};
-        bool is_empty = !nodes_at(x) && !x->part.is_planned && !m.order.counts_stopped;
+        bool is_empty = !x->is.running && !x->part.is_planned;
 
         due = turn_sooner(due, turn_line_say(s, now, &x->line, TURN_SERVER, &x->host->id, &m));
         if (is_empty && turn_line_is_acked(&x->line))
@@ -348,7 +357,7 @@ static vi_time answer_wish(struct turns *s, vi_time now, struct turn_job *j)
         m.place = j->away->place;
     else if (j->answer.is == ANSWER_PLACED)
         for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
-            for (unsigned k = 0; k < x->part.gets; k++)
+            for (unsigned k = x->part.had; k < x->part.gets; k++)
                 turn_place_add(&m.place, &x->host->id);
 
     vi_time due = turn_line_say(s, now, &j->wish_line, TURN_SERVER, &asker, &m);

@@ -94,18 +94,16 @@ static void count_node(const struct turns *s, struct turn_share *x, const struct
                        double demand_pct)
 {
     struct policy_pace pace = policy_pace(s->cfg.policy, &g->uuid, NULL);
-    uint64_t memory_kb = g->is_stopped ? 0 : g->kb;
-    double copy_s = policy_pace_seconds(&pace, memory_kb, g->disk_kb);
+    double copy_s = policy_pace_seconds(&pace, g->kb, g->disk_kb);
     double talk_pct = 100 * policy_traffic(s->cfg.policy, &g->uuid).all / OVERLAY_BYTES_S;
     struct turn_report *r = &x->is;
 
-    r->running += !g->is_stopped;
-    r->stopped += g->is_stopped;
+    r->running++;
     r->vcpus += g->vcpus;
-    r->kb += memory_kb;
+    r->kb += g->kb;
     r->node_vcpus = (unsigned)vi_greater(r->node_vcpus, g->vcpus);
     r->node_kb = vi_greater(r->node_kb, g->kb);
-    r->copied_kb = vi_greater(r->copied_kb, memory_kb + g->disk_kb);
+    r->copied_kb = vi_greater(r->copied_kb, g->kb + g->disk_kb);
     r->copy_s = (uint32_t)fmax(r->copy_s, fmin(ceil(copy_s), UINT32_MAX));
     r->talk_pct = (unsigned)fmax(r->talk_pct, fmin(round(talk_pct), 100));
     r->is_movable &= g->is_movable && !g->is_migrating && !pace.too_busy;
@@ -132,10 +130,9 @@ static bool count_guests(struct turns *s, vi_time now, const struct turn_guest *
             /* A head is as large as a node, but computes little. */
             claimed_pct += claim.demand_pct + (g->is_of_job ? 0 : claim.dormant_pct);
             yielding_pct += claim.yielding_pct;
-        } else if (g->is_stopped ? x && x->order.counts_stopped
-                                 : x || (x = add_share(s, &g->env))) {
+        } else if (x || (x = add_share(s, &g->env))) {
             count_node(s, x, g, claim.demand_pct);
-            nodes_kb += claim.is_known && !g->is_stopped ? g->kb : 0;
+            nodes_kb += claim.is_known ? g->kb : 0;
         }
     }
 
@@ -221,7 +218,7 @@ static void set_caps(struct turns *s, vi_time now, const struct turn_guest *gues
     for (const struct turn_guest *g = guests; g < guests + n; g++) {
         struct turn_share *x = is_node(g) ? share_of(s, &g->env) : NULL;
         bool is_to_park = x && x->order.parks && !g->needs_cpu;
-        if (g->is_stopped || g->is_parked == is_to_park)
+        if (g->is_parked == is_to_park)
             continue;
 
         s->look_at = turn_sooner(s->look_at, now + CAPS_AGAIN);
@@ -240,12 +237,11 @@ static void send_node(struct turns *s, struct turn_share *x, const struct turn_g
     const struct turn_order *o = &x->order;
     const struct turn_guest *last = NULL;
     if (vi_id_is_zero(&o->sends_to) || !s->room.parks || x->has_migrating_node ||
-        o->sends_at != x->is.running + x->is.stopped || o->sends_at == x->sent_at)
+        o->sends_at != x->is.running || o->sends_at == x->sent_at)
         return;
 
     for (const struct turn_guest *g = guests; g < guests + n; g++)
-        if (is_node(g) && vi_id_equal(&g->env, &x->env) && g->is_movable &&
-            (!g->is_stopped || o->counts_stopped))
+        if (is_node(g) && vi_id_equal(&g->env, &x->env) && g->is_movable)
             last = g;
 
     struct turns_effect *fx = last ? turn_push(s, TURNS_FX_MIGRATE) : NULL;
@@ -262,7 +258,7 @@ static void send_node(struct turns *s, struct turn_share *x, const struct turn_g
 
 static bool is_over(const struct turns *s, vi_time now, const struct turn_share *x)
 {
-    bool is_empty = !x->is.running && !x->order.part.is_planned && !x->order.counts_stopped;
+    bool is_empty = !x->is.running && !x->order.part.is_planned;
 
     return is_empty && (turn_line_is_acked(&x->line) || !turn_line_is_up(s, now, &x->line));
 }
@@ -293,16 +289,14 @@ void turn_shares_look(struct turns *s, vi_time now)
     const struct turns_hooks *h = &s->cfg.hooks;
     const struct policy_load *load = policy_own_load(s->cfg.policy);
     const struct turn_guest *guests;
-    bool with_stopped = false;
 
     s->room.parks = !load->observes && !load->paused;
     for (struct turn_share *x = s->share; x < s->share + s->n_shares; x++) {
         check_lease(s, now, x);
         begin_count(x);
-        with_stopped |= x->order.counts_stopped;
     }
 
-    unsigned n = h->guests(h->domains.arg, with_stopped, &guests);
+    unsigned n = h->guests(h->domains.arg, &guests);
     if (count_guests(s, now, guests, n) || s->n_shares)
         s->tells_room_until = now + LINGERS_FOR * s->cfg.period;
 

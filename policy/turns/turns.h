@@ -55,7 +55,7 @@ struct turn_guest {
     struct vi_id uuid, env; /* env is zero if the guest is in none */
     bool is_of_job;         /* its environment has a `run-time` */
     bool is_head;           /* of a job: it is never parked, and doesn't migrate with the nodes */
-    bool is_stopped, is_parked, is_migrating, is_movable;
+    bool is_parked, is_migrating, is_movable;
     bool is_new;    /* it was started a moment ago */
     bool needs_cpu; /* to shut down or to freeze, so it isn't capped meanwhile */
     unsigned vcpus;
@@ -67,9 +67,9 @@ struct turns_hooks {
     struct envmove_hooks domains;
     /* False: the environment isn't known. */
     bool (*terms)(void *arg, const struct vi_id *env, struct turn_terms *out);
-    /* Lists the guests that run here, and jobs' stopped nodes if `with_stopped`. Returns their
-     * number; the list is valid until the next call. */
-    unsigned (*guests)(void *arg, bool with_stopped, const struct turn_guest **out);
+    /* Lists the guests that run here, and returns their number. The list is valid until the next
+     * call. */
+    unsigned (*guests)(void *arg, const struct turn_guest **out);
     /* As in struct policy_config. */
     bool (*next_peer)(void *arg, vi_time now, size_t *pos, struct policy_peer *out);
     /* May this member make and start nodes? */
@@ -98,13 +98,15 @@ struct turn_request {
     uint64_t attempt;
     bool was_refused; /* by the domain that the last attempt has got */
     uint32_t waited_s;
-    /* MAKE */
+    /* Of the nodes that are to come. */
     unsigned nodes, vcpus;
     uint64_t kb;
-    unsigned apart; /* of those nodes, that a `spread` rule keeps on different hosts */
-    /* START */
+    unsigned apart;      /* of those nodes, that a `spread` rule keeps on different hosts */
+    struct vi_id domain; /* in which they must be; zero: any, or this one if it runs here */
+    /* START. The asker migrates them to their place, unless they stay. */
     struct turn_place at;
-    struct vi_id domain; /* in which those hosts are; zero: this one */
+    bool stays;
+    uint64_t disk_kb;
 };
 
 enum turns_event_kind {
@@ -128,7 +130,7 @@ struct turns_event {
 enum turns_effect_kind {
     TURNS_FX_SEND, /* `data` to `peer` */
     TURNS_FX_PARK, /* cap `guest` (on), or lift that cap; it is repeated until `guests` shows it */
-    TURNS_FX_MIGRATE, /* `guest` of `env` to `peer`, even if it is stopped */
+    TURNS_FX_MIGRATE, /* `guest` of `env` to `peer` */
     TURNS_FX_LEAVE,   /* begin the move of `env` to the domain `peer` */
     TURNS_FX_NOTE     /* for people: `env` is parked here for the job `peer` (on), or runs again */
 };
@@ -164,6 +166,7 @@ enum turn_why {
     TURN_WHY_TOO_MANY_CPUS,
     TURN_WHY_TOO_MUCH_MEMORY,
     TURN_WHY_TOO_MANY_HOSTS,
+    TURN_WHY_CHANGED, /* other nodes have started or stopped, so a start must be described anew */
     TURN_WHYS
 };
 

@@ -32,7 +32,6 @@ static enum turn_state state_of(const struct turn_job *j)
 bool turn_row_of(const struct turn_job *j, struct turn_row *out)
 {
     const struct turn_times t = turn_times_of(j);
-    const struct turn_place *at = &j->wish.request.at;
     if (!j->shape.is_active && !j->wish.is_firm)
         return false;
 
@@ -44,8 +43,6 @@ bool turn_row_of(const struct turn_job *j, struct turn_row *out)
                              .used_s = t.used_s,
                              .waited_s = t.waited_s,
                              .until_s = t.until_s};
-    for (unsigned i = 0; !j->shape.nodes && i < at->n; i++)
-        out->nodes += at->on[i].nodes;
     if (turn_away_is_chosen(j))
         out->domain = j->away->chosen->domain;
     if (out->state == TURN_PARKED)

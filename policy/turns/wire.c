@@ -49,7 +49,6 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
         F_BOOL(turn_msg, room.takes_nodes)),
     F_WHEN(turn_msg, kind, IS(TURN_MSG_REPORT),
         F_CLAMPED(turn_msg, report.running, POLICY_GUESTS),
-        F_CLAMPED(turn_msg, report.stopped, POLICY_GUESTS),
         F_CLAMPED(turn_msg, report.vcpus, CPUS_MOST),
         F_CLAMPED(turn_msg, report.kb, KB_MOST),
         F_CLAMPED(turn_msg, report.node_vcpus, TURN_VCPUS),
@@ -66,7 +65,6 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
     F_WHEN(turn_msg, kind, IS(TURN_MSG_ORDER),
         F_BOOL(turn_msg, order.has_turn),
         F_BOOL(turn_msg, order.parks),
-        F_BOOL(turn_msg, order.counts_stopped),
         F_NIL_IF_ZERO(turn_msg, order.parked_for, F_BYTES(turn_msg, order.parked_for)),
         F_STRUCT(turn_msg, order.part, part_codec),
         F_CLAMPED(turn_msg, order.all_nodes, CPUS_MOST),
@@ -81,6 +79,8 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
         F_UINT(turn_msg, wish.request.kb, KB_MOST),
         F_UINT(turn_msg, wish.request.apart, TURN_NODES),
         F_STRUCT(turn_msg, wish.request.at, place_codec),
+        F_BOOL(turn_msg, wish.request.stays),
+        F_CLAMPED(turn_msg, wish.request.disk_kb, KB_MOST),
         F_NIL_IF_ZERO(turn_msg, wish.request.domain, F_BYTES(turn_msg, wish.request.domain)),
         F_BOOL(turn_msg, wish.is_firm),
         F_ROUNDED(turn_msg, wish.most_harm, HARM_PARTS, (uint64_t)TURN_ANY_HARM * HARM_PARTS),
@@ -114,9 +114,9 @@ int turn_decode(struct turn_msg *m, const uint8_t *data, size_t len)
 {
     int err = decode_as(turn_msg, m, data, len);
     const struct turn_request *r = &m->wish.request;
-    bool needs_shape = r->kind == TURN_WISH_MAKE || r->kind == TURN_WISH_MOVE;
+    bool lacks_shape = r->kind != TURN_WISH_NONE && !(r->nodes && r->vcpus && r->kb);
 
-    return !err && needs_shape && !(r->nodes && r->vcpus && r->kb) ? VI_EPROTO : err;
+    return !err && lacks_shape ? VI_EPROTO : err;
 }
 
 int turns_message_copy(const uint8_t *data, size_t len, uint8_t out[TURN_MESSAGE_MAX])

@@ -29,10 +29,10 @@ struct turn_part {
 
 /* A job's nodes on one host. */
 struct turn_report {
-    unsigned running, stopped; /* stopped ones are only counted while a start waits */
-    unsigned vcpus;            /* of all of them */
-    uint64_t kb;               /* of those that run */
-    unsigned node_vcpus;       /* the most that one has */
+    unsigned running;
+    unsigned vcpus; /* of all of them */
+    uint64_t kb;
+    unsigned node_vcpus; /* the most that one has */
     uint64_t node_kb;
     uint64_t copied_kb; /* if one migrates */
     uint32_t copy_s;    /* for that, within the domain */
@@ -46,7 +46,7 @@ struct turn_report {
 };
 
 struct turn_order {
-    bool has_turn, parks, counts_stopped;
+    bool has_turn, parks;
     struct vi_id parked_for;
     struct turn_part part;
     unsigned all_nodes; /* of the job that run, on any host */
@@ -79,7 +79,7 @@ struct turn_answer {
         ANSWER_WAITS,
         ANSWER_NEVER,
         ANSWER_QUOTE,
-        ANSWER_PLACING, /* the hosts haven't confirmed it yet, or stopped nodes migrate */
+        ANSWER_PLACING, /* the hosts haven't confirmed it yet */
         ANSWER_PLACED
     } is;
     enum turn_why why;

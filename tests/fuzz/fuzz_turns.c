@@ -57,12 +57,12 @@ static bool terms(void *arg, const struct vi_id *id, struct turn_terms *out)
     return true;
 }
 
-static unsigned guests(void *arg, bool with_stopped, const struct turn_guest **out)
+static unsigned guests(void *arg, const struct turn_guest **out)
 {
     static const struct turn_guest node = {
         {{2}}, {{3, 0, 60}}, .is_of_job = true, .is_movable = true, .vcpus = 4, .kb = 1 << 20};
 
-    (void)arg, (void)with_stopped;
+    (void)arg;
     *out = &node;
     return 1;
 }

@@ -261,9 +261,9 @@ def kept_apart():
     with open(path, "w") as f:
         f.write("name = web\nguests = 3\nkernel = vmlinuz\nmemory = 128\nspread = yes\nshares = 200\npriority = 20\n")
     r = h1.violin("env", "apply", path, check=False, timeout=120)
-    assert r.returncode == 1 and "it has 100 shares, the file says 200" in r.stdout and "priority changed from 70 to 20" in r.stdout, r
+    assert r.returncode == 0 and "shares changed from 100 to 200" in r.stdout and "priority changed from 70 to 20" in r.stdout, r
     r = json.loads(h1.violin("env", "apply", path, "--check", "--json", check=False, timeout=120).stdout)
-    assert r["shares_differ"] and not r["priority_differs"] and not r["as_it_says"], r
+    assert not r["shares_differ"] and not r["priority_differs"] and r["as_it_says"], r
     r = h1.violin("env", "apply", h1.dir, check=False)
     assert r.returncode == 2 and "that is a folder" in r.stderr, r
     for extra in (["env", "list", "xx"], ["env", "jobs", "xx"]):

@@ -27,6 +27,8 @@ TABLE = {
     "env.show": "owner expired",
     "locate": "owner",
     "usage": "owner expired",
+    "queue": "owner other expired",
+    "explain": "owner other expired",
     "env.resize": "owner",
     "env.stop": "owner",
     "env.start": "owner",
@@ -139,7 +141,7 @@ def call_all(who, c):
         if error or result == {"known": False}:
             continue
         allowed.add(method)
-        assert "chemistry" not in str(result) and lab.dir not in str(result), result
+        assert ("physics" if who == "other" else "chemistry") not in str(result) and lab.dir not in str(result), result
         if "operation" in result:
             given["id"] = result["operation"]
             c.finish(given["id"])

@@ -100,12 +100,13 @@ def the_commands():
     wait_for("its record", lambda: "that would delete" in h1.violin("history", "physics").stdout)
     assert "that would delete" in h1.violin("history", "--kind", "env").stdout
     assert "all data of physics-3" in owner("resize 2", options=["-tt"], input="y\n") and running() == [1, 2]
-    operations = [o for h in lab.hosts for o in h.json("operation", "list")]
-    assert "physics-3" in {o["subject"] for o in operations if o["kind"] == "guest.stop"}
     for line, after in ("resize 2 --yes", [1, 2]), ("stop", []), ("start physics", [1, 2]):
         owner(line)
         assert running() == after, line
     assert owner("reboot").count("has rebooted") == 2 and "physics-3-xvda" not in disks()
+    assert owner("reboot physics-[1-2]").count("has rebooted") == 2
+    operations = [o for h in lab.hosts for o in h.json("operation", "list")]
+    assert "physics-2" in {o["subject"] for o in operations if o["kind"] == "guest.reboot"}
 
     assert {r["environment"] for r in json.loads(owner("usage --json"))["usage"]} == {"physics"}
     assert '"physics","ada"' in owner("usage --csv --since yesterday")

@@ -49,7 +49,7 @@ HARMLESS = {
         env start, env stop, env move, disk grow, disk move, disk attach, disk detach""",
     "It ends work that hasn't taken effect.": "operation cancel, handover cancel, env cancel, image cancel",
     "It refuses a file that exists, and its `--force` has no other meaning than yes.": "guest backup"}
-HARMLESS_FOR_OWNERS = {"show", "start", "stop", "reboot", "console", "usage", "snapshots"}
+HARMLESS_FOR_OWNERS = {"show", "start", "stop", "reboot", "console", "usage", "snapshots", "queue", "explain"}
 
 # The lines that need a yes, each with what its refusal must name. They get their yes in this order.
 OF_GUESTS = {

@@ -26,8 +26,9 @@ struct args {
     const char *after, *append, *bridge, *cpu, *deadline, *domain, *duration, *env, *guest, *guests,
         *head, *host, *interval, *kernel, *kind, *limit, *listen, *max_memory, *max_pause, *memory,
         *name, *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *packing,
-        *passphrase_file, *priority, *ramdisk, *remove, *room, *shares, *sharing, *since, *state,
-        *subject, *times, *to, *ttl, *type, *uses, *vcpus, *weight, *why, *without, *witnesses;
+        *passphrase_file, *priority, *ramdisk, *remove, *room, *running_vcpus, *head_memory,
+        *head_vcpus, *shares, *sharing, *since, *state, *subject, *times, *to, *ttl, *type, *uses,
+        *vcpus, *weight, *why, *without, *witnesses;
     const char *by, *run_time, *all_features;
     const char *timeout;
     bool csv;

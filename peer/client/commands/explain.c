@@ -308,11 +308,16 @@ static void print_env(const msgpack_object *r)
     static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
                                               {"host", "HOST", CLI_TEXT},
                                               {"memory_mib", "MEMORY", CLI_MIB},
-                                              {"wants_pct", "CPU", CLI_PERCENT},
+                                              {"wants_pct", "WANTS CPU", CLI_PERCENT},
                                               {"movable", "MOVABLE", CLI_YESNO},
                                               {"why_not", "WHY NOT", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
     const msgpack_object *o = cli_get(r, "decisions");
+
+    if (cli_get(r, "verdict")) {
+        cli_line(0, "%s", cli_text(r, "verdict"));
+        printf("\n");
+    }
     printf("%s, at home in %s", cli_text(r, "environment"), cli_text(r, "home"));
     if (cli_length(cli_get(r, "allowed")))
         names(r, "allowed", ", may also be in ");

@@ -21,6 +21,7 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
 extern const struct cli_command cli_queue_commands[];
 /* Says how its turn stands if the environment is a job. It makes a call. */
 void cli_explain_turn(struct cli_client *c, const char *env);
+void cli_print_queue(const msgpack_object *r);
 
 /* env/replicate.c */
 extern const struct cli_command cli_env_replica_commands[], cli_guest_point_commands[];
@@ -104,6 +105,8 @@ bool cli_job_needs_yes(const struct cli_client *c, const struct args *a, const m
                        const char *confirmed);
 /* Says how far a job is. kind: such as "stop". */
 void cli_job_sentence(const msgpack_object *job, const char *kind, char *out, size_t cap);
+/* Gives the cause for each guest that the job has failed for, if they are at least so many. */
+void cli_name_failed(const msgpack_object *job, unsigned least);
 /* env/create.c: the environment that the command names, with its options that have a text as keys.
  * Returns 0, or CLI_USAGE with the reason printed. */
 int cli_env_options(struct envfile *f, const struct args *a);
@@ -112,7 +115,7 @@ bool cli_env_run_time(struct envfile *f, const struct args *a);
 /* Writes the parameters of env.make. add: to an environment that exists. first,
  * guests: the numbers of the guests to make. check: only ask whether it could be done. */
 struct cli_env_params {
-    struct cli_param param[40];
+    struct cli_param param[42];
     char disks[ENVFILE_DISKS * (ENVFILE_TEXT + 24)];
 };
 /* The domains of all `--allow`, with commas between them. Returns how often it is given. */

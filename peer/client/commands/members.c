@@ -2,9 +2,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/client/commands/internal.h"
 
-#define NAMES_MAX 16
+#define NAMES_MAX     16
+#define FIXED_COLUMNS 10 /* up to MODE */
 
 static const struct cli_option options[] = {
     CLI_FLAG("why", 'W', why_doubted,
@@ -131,6 +133,30 @@ static int do_why(struct cli_client *c, const struct args *a, const struct cli_p
     return 0;
 }
 
+static bool says_something(const msgpack_object *members, const char *key)
+{
+    bool is_detail =
+        strstr("summary_age_s cpu_speed_mhz capabilities may_change_environments", key);
+
+    for (const msgpack_object *m = NULL; !is_detail && cli_each(members, &m);)
+        if (strcmp(key, "placement") ? cli_get(m, key) != NULL : cli_text_is(m, key, "pack"))
+            return true;
+    return false;
+}
+
+/* The list of all hosts fits 120 columns. Hosts that are named get every column. */
+static void print_members(const msgpack_object *members, const struct args *a)
+{
+    struct cli_field fields[ARRAY_SIZE(member_fields)] = {0};
+    unsigned n = 0;
+
+    for (const struct cli_field *f = member_fields; f->key; f++)
+        if (a->n || a->state || f < member_fields + FIXED_COLUMNS ||
+            says_something(members, f->key))
+            fields[n++] = *f;
+    cli_table(members, fields, a->state ? "no members in this state" : "no members");
+}
+
 static int do_members(struct cli_client *c, struct args *a)
 {
     int err;
@@ -144,8 +170,11 @@ static int do_members(struct cli_client *c, struct args *a)
         CLI_PARAMS(P_TEXT("state", a->state), P_TEXTS("names", a->arg, a->n));
     if (a->why_doubted)
         return do_why(c, a, p);
-    err = cli_ask(c, a, "members", p, member_fields,
-                  a->state ? "no members in this state" : "no members");
+
+    msgpack_object r;
+    err = cli_order(c, a, "members", p, &r);
+    if (!err && !a->json)
+        print_members(&r, a);
     if (!err && !a->json && !a->state && !a->n)
         cli_add_protection(c, CLI_PROTECTED_HOSTS);
     return err;

@@ -1,7 +1,7 @@
 /* `violin queue`: the jobs that run, wait or are parked. */
 #include "peer/client/commands/internal.h"
 
-static void print_queue(const msgpack_object *r)
+void cli_print_queue(const msgpack_object *r)
 {
     static const struct cli_field fields[] = {{"name", "JOB", CLI_NAME},
                                               {"state", "STATE", CLI_TEXT},
@@ -53,5 +53,5 @@ const struct cli_command cli_queue_commands[] = {
              "FOR ABOUT is the time until a running job should end, or another should run. It "
              "follows from the run times, so it is as rough as those.\n"
              "`violin operation list` has a waiting job's operation, which can be cancelled.",
-     .call = {"queue", NULL, print_queue}},
+     .call = {"queue", NULL, cli_print_queue}},
     {.name = NULL}};

@@ -162,6 +162,7 @@ struct kept_guest {
     char edit_refusal[GUEST_WHY];
     vi_time again; /* the next operation may begin */
     vi_time alone; /* when no other host had it, if its shared disks are asked for since; else 0 */
+    vi_time stop_ordered_at; /* by its environment's job, which ends a start that waits */
 };
 
 /* ---- keeper.c: the core's life ---- */

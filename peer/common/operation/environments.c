@@ -34,7 +34,8 @@ static void on_job(struct operation *o, const struct operation_answer *a)
 
     bool waits = vi_field_is(a->is, "phase", "waiting");
     o->cancel.method = NULL;
-    if (waits || vi_field_is(a->is, "phase", "placing") || vi_field_is(a->is, "phase", "making"))
+    if (waits || vi_field_is(a->is, "phase", "placing") || vi_field_is(a->is, "phase", "making") ||
+        vi_field_is(a->is, "phase", "moving"))
         op_cancels_by(o, "env.job.cancel", "id", o->work);
     op_counts(o, vi_field_number(a->is, "done"), vi_field_number(a->is, "total"));
 
@@ -102,6 +103,12 @@ static void on_made_guests(struct operation *o, const struct operation_answer *a
         op_done(o);
 }
 
+/* Other jobs may be starting other nodes. */
+static bool has_list(const struct operation *o)
+{
+    return vi_has_field(op_read(&o->params), "nodes");
+}
+
 /* Follows the environment's latest job of that kind. One that is over counts only if it may be the
  * order's. False: there is none. */
 static bool follows_job(struct operation *o, struct vi_reader jobs, const char *kind, bool is_once)
@@ -111,7 +118,8 @@ static bool follows_job(struct operation *o, struct vi_reader jobs, const char *
     vi_field_text(op_read(&o->accepted), "job", accepted, sizeof accepted);
     for (struct vi_items j = op_items(jobs); vi_items_next(&j);)
         if (vi_field_is(j.item, "environment", o->subject) && vi_field_is(j.item, "kind", kind) &&
-            (is_once || !vi_field_flag(j.item, "over") || vi_field_is(j.item, "id", accepted)))
+            (is_once || (!vi_field_flag(j.item, "over") && !has_list(o)) ||
+             vi_field_is(j.item, "id", accepted)))
             vi_field_text(j.item, "id", id, sizeof id);
     if (!id[0])
         return false;

@@ -170,7 +170,8 @@ void answers_do_env_limit(struct daemon *d, struct rpc_call *call)
     const char *name = rpc_text(call, "name");
     char why[300] = "";
     int err;
-    err = envs_limit(d, name, (unsigned)rpc_number(call, "bandwidth_mib_s"), why, sizeof why);
+    err = envs_limit(d, name, ENV_PART_BANDWIDTH, (unsigned)rpc_number(call, "bandwidth_mib_s"),
+                     why, sizeof why);
     if (!rpc_failed(call, err, why))
         answer_env(d, call, envs_by_name(d, name), NULL);
 }

@@ -11,6 +11,7 @@
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/gains/gains.h"
 #include "peer/daemon/host/witness.h"
+#include "peer/daemon/owners/owners.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 #define WHYS    6
@@ -21,6 +22,7 @@ struct question {
     struct vi_id id; /* of the environment */
     char name[DAEMON_NAME];
     struct gain_list gains;
+    char verdict[OWNERS_VERDICT];
 };
 
 static bool takes_part(void *arg, struct daemon *d, const struct vi_id *id, const char *name)
@@ -323,6 +325,7 @@ static void explain_env(struct places_hosts *v)
     struct vi_writer *w = rpc_begin_map(q->call);
     put_text(w, "environment", e->def.name);
     put_text(w, "home", e->def.home);
+    put_text(w, "verdict", q->verdict);
     put_number(w, "moving_mib", MIB(kb));
     put_number(w, "moving_pct", pct);
     envmove_explain(d, w, e);
@@ -342,11 +345,24 @@ static void on_gains(struct daemon *d, const struct gain_list *gains, void *arg)
     answer_if_failed(q->call, places_hosts_ask(d, takes_part, explain_env, q, sizeof *q));
 }
 
+static void on_roster(struct roster *r)
+{
+    struct question q = {.call = r->call, .id = r->question.env};
+    struct daemon *d = r->arg;
+    const struct env *e = d->stopping ? NULL : envs_by_id(d, &q.id);
+    if (!e) {
+        rpc_error(q.call, VI_ENOTFOUND, "the environment is gone");
+        return;
+    }
+
+    owners_verdict(d, r, e, false, q.verdict);
+    answer_if_failed(q.call, gains_collect(d, e, on_gains, &q, sizeof q));
+}
+
 void answers_explain_env(struct daemon *d, struct rpc_call *call, const struct env *e)
 {
-    struct question q = {.call = call, .id = e->def.id};
-
-    answer_if_failed(call, gains_collect(d, e, on_gains, &q, sizeof q));
+    if (!remote_ask_roster(d, &(struct roster_question){.env = e->def.id}, on_roster, call))
+        rpc_busy(call);
 }
 
 /* ---- a guest that isn't here ---- */

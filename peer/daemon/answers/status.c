@@ -1,6 +1,7 @@
 /* The control socket's methods that show this host's status, guests, events and trace. */
 #include "peer/daemon/answers/protection.h"
 
+#include "peer/base/text.h"
 #include "peer/base/err.h"
 #include "peer/base/trace.h"
 #include "peer/base/version.h"
@@ -62,6 +63,56 @@ static void write_findings(struct daemon *d, struct vi_writer *w, unsigned n)
     }
 }
 
+#define SITE_LINE 80
+
+struct site_line {
+    char text[SITE_LINE + 24];
+    unsigned left_out;
+};
+
+static void add_name(struct site_line *l, const char *name, const char *of)
+{
+    if (l->left_out || strlen(l->text) + strlen(name) + strlen(of) > SITE_LINE - 16)
+        l->left_out++;
+    else
+        vi_text_item(l->text, sizeof l->text, ", ", of[0] ? "%s (%s)" : "%s%s", name, of);
+}
+
+static void put_line(struct vi_writer *w, const char *key, struct site_line *l)
+{
+    if (l->left_out)
+        vi_text_item(l->text, sizeof l->text, ", and ", "%u more", l->left_out);
+    put_text_if_any(w, key, l->text);
+}
+
+/* A line each, for somebody who is new to the site. */
+static void write_site(struct daemon *d, struct vi_writer *w)
+{
+    struct site_line own = {0}, visitors = {0}, owners = {0}, partners = {0};
+
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        bool visits = envs_is_foreign(d, e);
+
+        if (!e->removed)
+            add_name(visits ? &visitors : &own, e->def.name, visits ? e->def.home : "");
+        if (!e->removed && !visits && e->grant.owner[0])
+            add_name(&owners, e->grant.owner, e->def.name);
+    }
+    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
+        const struct federation_domain *f = federation_domain_at(d, i);
+
+        if (f->used && !f->trust.withdrawn)
+            add_name(&partners, f->trust.with.domain, "");
+    }
+
+    put_map(w, "site");
+    put_line(w, "environments", &own);
+    put_line(w, "owners", &owners);
+    put_line(w, "partners", &partners);
+    put_line(w, "visitors", &visitors);
+    vi_close(w);
+}
+
 void answers_do_status(struct daemon *d, struct rpc_call *call)
 {
     unsigned warnings = 0, n_guests = 0;
@@ -102,6 +153,7 @@ void answers_do_status(struct daemon *d, struct rpc_call *call)
         if (daemon_warning(d, i)[0])
             vi_write_str(w, daemon_warning(d, i));
     write_findings(d, w, warnings);
+    write_site(d, w);
     rpc_end(call);
 }
 

@@ -32,6 +32,8 @@ void envmove_came(struct daemon *d, const struct vi_id *guest_id);
  * policy had sent them. */
 void envmove_made_abroad(struct daemon *d, const struct vi_id *job, const struct vi_id *env_id,
                          const char *domain, unsigned vcpus);
+/* The other domain to which an operator has last moved it, as far as this host knows; or NULL. */
+const struct federation_domain *envmove_ordered_to(struct daemon *d, const struct vi_id *env);
 /* For queue/. `planned` answers the core's hook `turn`. */
 typedef int envmove_planned(const struct daemon *d, const struct vi_id *env,
                             struct vi_id hosts[ENVMOVE_GUESTS]);

@@ -505,3 +505,10 @@ void envmove_do_env_move_cancel(struct daemon *d, struct rpc_call *call)
     if (move_param(d, call, &o.is.move))
         pass_on(&o);
 }
+
+const struct federation_domain *envmove_ordered_to(struct daemon *d, const struct vi_id *env)
+{
+    const struct vi_id *domain = envmove_ordered_domain(d->envmove->core, env);
+
+    return domain ? federation_find_key(d, domain) : NULL;
+}

@@ -46,6 +46,8 @@ enum env_part {
     ENV_PART_CHOSEN,   /* the guests that the protection covers */
     ENV_PART_RUN_TIME,
     ENV_PART_ALL_FEATURES,
+    ENV_PART_SHARES,
+    ENV_PART_RUNNING_VCPUS, /* of one owner's grant, too */
     ENV_PARTS
 };
 

@@ -183,7 +183,7 @@ static void say_settings(struct daemon *d, const struct env_definition *had,
                          const struct env_definition *def)
 {
     if ((had->shares == def->shares && had->strict == def->strict) || !signed_here(d, had) ||
-        signed_here(d, def))
+        signed_here(d, def) || def->version >= 2 * ENV_CHANGE_COUNTS)
         return;
     daemon_tell(d, EVENT_OF_ENV, def->name,
                 "environment %s had been created on another host, and that host's settings "
@@ -608,7 +608,8 @@ int envs_allow(struct daemon *d, const char *name, const char *domain, bool allo
     return 0;
 }
 
-int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why, size_t cap)
+int envs_limit(struct daemon *d, const char *name, enum env_part part, unsigned value, char *why,
+               size_t cap)
 {
     struct env *e = envs_by_name(d, name);
     static struct env_definition def;
@@ -620,10 +621,15 @@ int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why
                        "%s belongs to the domain %s: only that domain limits it", e->def.name,
                        e->def.home);
     def = e->def;
-    def.bandwidth = bandwidth;
-    int err = def.bandwidth == e->def.bandwidth ? 0 : publish(d, &def, why, cap);
+    if (part == ENV_PART_SHARES)
+        def.shares = value;
+    else
+        def.bandwidth = value;
+
+    bool is_same = def.bandwidth == e->def.bandwidth && def.shares == e->def.shares;
+    int err = is_same ? 0 : publish(d, &def, why, cap);
     if (!err)
-        envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_BANDWIDTH});
+        envs_part_ordered(d, e, (struct env_value){.part = part});
     return err;
 }
 

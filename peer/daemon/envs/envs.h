@@ -189,8 +189,10 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap);
 /* Allows or denies the environment's guests another domain. */
 int envs_allow(struct daemon *d, const char *name, const char *domain, bool allow, char *why,
                size_t cap);
-/* Limits what its guests on one host may send to other hosts, in MiB/s. 0 means no limit. */
-int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why, size_t cap);
+/* Limits what its guests on one host may send to other hosts, in MiB/s; 0 means no limit.
+ * For ENV_PART_SHARES, sets those instead. */
+int envs_limit(struct daemon *d, const char *name, enum env_part part, unsigned value, char *why,
+               size_t cap);
 /* May this host change the environment's protection? */
 int envs_may_protect(const struct daemon *d, const struct env *e, char *why, size_t cap);
 int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p, char *why,

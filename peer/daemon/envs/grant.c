@@ -275,7 +275,7 @@ int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, c
     if (err)
         return err;
 
-    for (enum env_part part = ENV_PART_KEYS; part <= ENV_PART_MAX_SNAPSHOTS; part++) {
+    for (enum env_part part = 0; part < ENV_PARTS; part++) {
         before[part] = (struct env_value){.part = part};
         envs_part_read(e, &before[part]);
     }
@@ -290,8 +290,9 @@ int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, c
     /* A new limit says nothing about the owner, so it doesn't undo a withdrawal elsewhere. */
     if (withdraws || new_owner)
         envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_OWNER});
-    for (enum env_part part = ENV_PART_KEYS; part <= ENV_PART_MAX_SNAPSHOTS && !withdraws; part++)
-        if (new_owner || envs_part_lacks(e, &before[part]))
+    for (enum env_part part = ENV_PART_KEYS; part < ENV_PARTS && !withdraws; part++)
+        if (env_part_record(part) == ENV_RECORD_GRANT &&
+            (new_owner || envs_part_lacks(e, &before[part])))
             envs_part_ordered(d, e, (struct env_value){.part = part});
     return 0;
 }

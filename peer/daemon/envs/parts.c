@@ -24,6 +24,8 @@ static uint64_t number_of(const struct env *e, const struct env_value *v)
 {
     switch (v->part) {
     case ENV_PART_BANDWIDTH: return e->def.bandwidth;
+    case ENV_PART_SHARES: return e->def.shares;
+    case ENV_PART_RUNNING_VCPUS: return e->grant.max_running_vcpus;
     case ENV_PART_ALLOWED: return env_allows(&e->def, v->domain);
     case ENV_PART_PRIORITY: return e->priority;
     case ENV_PART_RULE: return envs_rule_like(e, &v->rule) != NULL;
@@ -139,6 +141,7 @@ static struct env_grant grant_with(struct env_grant g, const struct env_value *v
     case ENV_PART_MAX_DISK: g.max.disk_mib = (uint32_t)v->number; break;
     case ENV_PART_UNTIL: g.until = (uint32_t)v->number; break;
     case ENV_PART_GUESTS: g.guests = v->guests; break;
+    case ENV_PART_RUNNING_VCPUS: g.max_running_vcpus = (unsigned)v->number; break;
     case ENV_PART_REBUILD: g.may_rebuild = v->number; break;
     case ENV_PART_MAX_SNAPSHOTS: g.max_snapshots = (unsigned)v->number; break;
     default: break;
@@ -171,5 +174,5 @@ int envs_part_set(struct daemon *d, struct env *e, const struct env_value *v, ch
     env_bridge_name(&e->def.id, bridge); /* its name may also be another environment's */
     if (v->part == ENV_PART_ALLOWED)
         return envs_allow(d, bridge, v->domain, v->number, why, cap);
-    return envs_limit(d, bridge, (unsigned)v->number, why, cap);
+    return envs_limit(d, bridge, v->part, (unsigned)v->number, why, cap);
 }

@@ -175,16 +175,18 @@ struct env_migration_record {
     struct env_migration is;
 };
 
-#define GRANT_OWNER         32 /* with NUL */
-#define GRANT_KEYS          4  /* no more fit beside the longest certificate */
-#define GRANT_KEY_SIZE      32
-#define GRANT_GUESTS_MAX    64
-#define GRANT_VCPUS_MAX     128
-#define GRANT_UNTIL_MAX     UINT32_MAX
-#define GRANT_SNAPSHOTS_MAX 16
-#define GRANT_NAMED         8 /* fit beside the longest certificate that is issued */
-#define GRANT_NAME_TAG      4
-#define GRANT_NEVER_LAPSED  1
+#define GRANT_OWNER          32 /* with NUL */
+#define GRANT_KEYS           4  /* no more fit beside the longest certificate */
+#define GRANT_KEY_SIZE       32
+#define GRANT_START_KEY_SIZE 24 /* that remain of it */
+#define GRANT_GUESTS_MAX     64
+#define GRANT_VCPUS_MAX      128
+#define GRANT_RUNNING_MAX    UINT16_MAX
+#define GRANT_UNTIL_MAX      UINT32_MAX
+#define GRANT_SNAPSHOTS_MAX  16
+#define GRANT_NAMED          8 /* fit beside the longest certificate that is issued */
+#define GRANT_NAME_TAG       4
+#define GRANT_NEVER_LAPSED   1
 
 /* Of one guest. As a limit, 0 means none. */
 struct grant_size {
@@ -215,6 +217,7 @@ struct env_grant {
     /* The last time that it was changed after its end, like `until`. So a host that was away can
      * tell whether an extension came in time. 0: its record ends before `guests`. */
     uint32_t lapsed;
+    unsigned max_running_vcpus; /* of all its guests, which only holds starts back; 0: any */
 };
 
 struct env_grant_record {
@@ -226,6 +229,11 @@ extern const struct signed_codec env_grant_record_signed;
 void env_grant_key(struct vi_id *out, const struct vi_id *env);
 /* Letters, digits and . _ - @ +, beginning with a letter or digit. */
 bool grant_owner_valid(const char *name);
+/* Turns a key into the form in which a grant keeps it if it may only show, start and stop. Its last
+ * bytes become a mark, so no host can take it for an owner's key. */
+void grant_mark_start_key(uint8_t key[GRANT_KEY_SIZE]);
+bool grant_is_start_key(const uint8_t key[GRANT_KEY_SIZE]);
+bool grant_has_start_key(const struct env_grant *g, const uint8_t key[GRANT_KEY_SIZE]);
 bool grant_has_key(const struct env_grant *g, const uint8_t key[GRANT_KEY_SIZE]);
 /* N for the guest ENV-N, 0 for ENV-head, and -1 for any other. */
 int grant_node_number(const char *env, const char *guest);

@@ -44,6 +44,8 @@ static const struct {
     [ENV_PART_GUESTS] = {"owner's guests", ENV_RECORD_GRANT, 0},
     [ENV_PART_REBUILD] = {"owner's right to rebuild", ENV_RECORD_GRANT, 1},
     [ENV_PART_MAX_SNAPSHOTS] = {"owner's snapshot limit", ENV_RECORD_GRANT, GRANT_SNAPSHOTS_MAX},
+    [ENV_PART_SHARES] = {"shares", ENV_RECORD_DEFINITION, ENV_SHARES_MAX},
+    [ENV_PART_RUNNING_VCPUS] = {"owner's running vCPUs", ENV_RECORD_GRANT, GRANT_RUNNING_MAX},
 };
 
 unsigned env_part_record(enum env_part part)
@@ -92,7 +94,7 @@ static bool is_valid_rule(const struct policy_rule *r)
 
 static bool is_valid(const struct env_value *v)
 {
-    if (v->number > parts[v->part].most)
+    if (v->number > parts[v->part].most || (v->part == ENV_PART_SHARES && !v->number))
         return false;
     if (parts[v->part].record == ENV_RECORD_GRANT)
         return grant_owner_valid(v->owner) || (v->part == ENV_PART_OWNER && !v->owner[0]);

@@ -38,7 +38,8 @@ const struct signed_codec env_grant_record_signed = {ENV_LABEL, 0,
                 F_BOOL(env_grant_record, is.may_rebuild)),
             F_BIN(env_grant_record, is.guests.named, is.guests.n),
             F_UINT(env_grant_record, is.max_snapshots, GRANT_SNAPSHOTS_MAX),
-            F_ANY(env_grant_record, is.lapsed)),
+            F_ANY(env_grant_record, is.lapsed),
+            F_OPTIONAL(F_UINT(env_grant_record, is.max_running_vcpus, GRANT_RUNNING_MAX))),
         F_LATER))};
 /* clang-format on */
 
@@ -53,6 +54,27 @@ bool grant_has_key(const struct env_grant *g, const uint8_t key[GRANT_KEY_SIZE])
         if (!memcmp(g->key[i], key, GRANT_KEY_SIZE))
             return true;
     return false;
+}
+
+static const char start_mark[GRANT_KEY_SIZE - GRANT_START_KEY_SIZE] = "starts!";
+
+void grant_mark_start_key(uint8_t key[GRANT_KEY_SIZE])
+{
+    memcpy(key + GRANT_START_KEY_SIZE, start_mark, sizeof start_mark);
+}
+
+bool grant_is_start_key(const uint8_t key[GRANT_KEY_SIZE])
+{
+    return !memcmp(key + GRANT_START_KEY_SIZE, start_mark, sizeof start_mark);
+}
+
+bool grant_has_start_key(const struct env_grant *g, const uint8_t key[GRANT_KEY_SIZE])
+{
+    uint8_t marked[GRANT_KEY_SIZE];
+
+    memcpy(marked, key, sizeof marked);
+    grant_mark_start_key(marked);
+    return grant_has_key(g, marked);
 }
 
 int grant_node_number(const char *env, const char *guest)
@@ -118,7 +140,7 @@ bool grant_equal(const struct env_grant *a, const struct env_grant *b)
     bool same_keys =
         a->n_keys == b->n_keys && !memcmp(a->key, b->key, a->n_keys * sizeof a->key[0]);
     bool same_limits = a->max_guests == b->max_guests && !memcmp(&a->max, &b->max, sizeof a->max) &&
-                       a->until == b->until;
+                       a->until == b->until && a->max_running_vcpus == b->max_running_vcpus;
     bool same_rights = a->may_rebuild == b->may_rebuild && a->max_snapshots == b->max_snapshots;
 
     return !strcmp(a->owner, b->owner) && same_keys && same_limits && same_rights &&

@@ -68,6 +68,7 @@ struct handover_wish {
     bool drops_snapshots;
     bool is_one_way; /* it may lose its way home, as it may by an order */
     bool is_trial;   /* both hosts make all their checks, but the guest stays */
+    bool is_awaited; /* a stopped node, by the host that is to start it */
     bool live;       /* it could migrate live when it was chosen; handover_start() sets this */
     bool has_limit;
     vi_time limit; /* of its pause, instead of `max-pause`; 0: none */

@@ -673,13 +673,15 @@ static void on_offers_for_off(void *arg, int err, const uint8_t *body, size_t le
     }
 }
 
-/* The only other domain that gets a guest which is off is its home. */
-static bool may_get_off(struct daemon *d, const struct kept_guest *g, const struct vi_id *peer)
+/* A guest that is off goes home, and a node also to where it is about to start. */
+static bool may_get_off(struct daemon *d, const struct kept_guest *g, const struct vi_id *peer,
+                        bool is_awaited)
 {
     const struct env *e = envs_by_id(d, &g->is.env);
     struct cert c;
     return net_is_member(d, peer) ||
-           (e && net_foreign(d, peer, &c) && !strcmp(c.domain, e->def.home));
+           (e && net_foreign(d, peer, &c) &&
+            (!strcmp(c.domain, e->def.home) || (is_awaited && env_allows(&e->def, c.domain))));
 }
 
 int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
@@ -691,9 +693,10 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
         return err;
 
     const struct kept_guest *g = keeper_find(d->keeper, guest);
-    const char *against = !g || !host_recovered(d)   ? "the guest is gone"
-                          : !may_get_off(d, g, peer) ? "a guest that is off stays in this domain"
-                                                     : handover_off_obstacle(d, &g->is);
+    const char *against = !g || !host_recovered(d) ? "the guest is gone"
+                          : !may_get_off(d, g, peer, wish->is_awaited)
+                              ? "a guest that is off stays in this domain"
+                              : handover_off_obstacle(d, &g->is);
     struct beginning *b = against ? NULL : malloc(sizeof *b);
     if (!b) {
         snprintf(why, cap, "%s", against ? against : "out of memory");

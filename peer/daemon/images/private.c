@@ -34,7 +34,7 @@ void image_permit(struct daemon *d, const struct vi_id *to, const uint8_t hash[I
 {
     const struct image_file *f = image_here(d, hash);
     struct image_permit *p = permit_for(d, to, hash);
-    if (!f || !image_is_private(f))
+    if (!f || (!image_is_private(f) && net_is_member(d, to))) /* that may have it anyway */
         return;
 
     if (!p)

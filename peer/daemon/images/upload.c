@@ -73,7 +73,7 @@ static bool may_have(struct daemon *d, const struct vi_id *peer, const struct im
     /* With `operate`, it can read the guest's disks anyway, and needs these for a backup. */
     if (image_is_private(f))
         return caps_operate(net_caps_of(d, peer)) || image_is_permitted(d, peer, hash);
-    if (net_is_member(d, peer))
+    if (net_is_member(d, peer) || image_is_permitted(d, peer, hash))
         return true;
 
     for (unsigned i = 0; i < host_guests(d)->n; i++) {

@@ -9,7 +9,7 @@
 
 #define WAIT_S      30
 #define RETRY_S     20
-#define OWNED_MAX   8                    /* of one environment's owner at a time */
+#define OWNED_MAX   8                    /* of one kind and owner: waiting starts hinder no stop */
 #define READERS_MAX (OPERATIONS_MAX / 2) /* the rest is left to root */
 #define SLOW_ANSWER (20 * VI_SEC)
 
@@ -222,7 +222,7 @@ void operations_start_owned(struct daemon *d, const struct owned_operation *o, r
         return;
 
     TAILQ_FOREACH (r, &d->operations->active, link)
-        n += vi_id_equal(&r->env, &o->env);
+        n += vi_id_equal(&r->env, &o->env) && r->op.kind == operation_kind_of(o->method);
     if (n >= OWNED_MAX || !(r = operations_add(d, READERS_MAX))) {
         rpc_error(call, VI_EAGAIN, "too many operations are under way");
         return;

@@ -36,7 +36,8 @@ static unsigned tell_keys(const struct telling *t, const struct env_grant *has,
 
     for (unsigned i = 0; i < has->n_keys; i++)
         if (!grant_has_key(lacks, has->key[i])) {
-            tell(t, "the key %s is %s", grant_fingerprint(has->key[i], fingerprint), what);
+            tell(t, "the %skey %s is %s", grant_is_start_key(has->key[i]) ? "start " : "",
+                 grant_fingerprint(has->key[i], fingerprint), what);
             n++;
         }
     return n;
@@ -94,6 +95,7 @@ void grant_tell_changes(struct granting *g, const struct env *e, struct vi_write
     tell_count(&t, "max-guests", was->max_guests, is->max_guests);
     tell_limit(&t, "max-memory", " MiB", was->max.memory_mib, is->max.memory_mib);
     tell_limit(&t, "max-vcpus", "", was->max.vcpus, is->max.vcpus);
+    tell_limit(&t, "max-running-vcpus", "", was->max_running_vcpus, is->max_running_vcpus);
     tell_limit(&t, "max-disk", " MiB", was->max.disk_mib, is->max.disk_mib);
     tell_count(&t, "max-snapshots", was->max_snapshots, is->max_snapshots);
     tell_end(&t, was, is);

@@ -16,8 +16,12 @@
 const char *grant_fingerprint(const uint8_t key[GRANT_KEY_SIZE], char out[FINGERPRINT_TEXT])
 {
     size_t at = (size_t)snprintf(out, FINGERPRINT_TEXT, "SHA256:");
-    sodium_bin2base64(out + at, FINGERPRINT_TEXT - at, key, GRANT_KEY_SIZE,
+    bool is_cut = grant_is_start_key(key);
+
+    sodium_bin2base64(out + at, FINGERPRINT_TEXT - at, key,
+                      is_cut ? GRANT_START_KEY_SIZE : GRANT_KEY_SIZE,
                       sodium_base64_VARIANT_ORIGINAL_NO_PADDING);
+    vi_text_add(out, FINGERPRINT_TEXT, "%s", is_cut ? "..." : "");
     return out;
 }
 
@@ -27,22 +31,33 @@ static void put_limit(struct vi_writer *w, const char *key, uint32_t limit)
         put_uint(w, key, limit);
 }
 
+static void write_keys(struct vi_writer *w, const struct env_grant *g, bool only_start)
+{
+    char text[GRANT_KEYS][FINGERPRINT_TEXT];
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < g->n_keys; i++)
+        if (grant_is_start_key(g->key[i]) == only_start)
+            grant_fingerprint(g->key[i], text[n++]);
+    if (n || !only_start)
+        put_texts(w, only_start ? "start_keys" : "keys", text, n);
+}
+
 void owners_write_grant(struct vi_writer *w, const struct env *e)
 {
     const struct env_grant *g = &e->grant;
-    char text[FINGERPRINT_TEXT];
     if (!g->owner[0])
         return;
 
     put_map(w, "grant");
     put_text(w, "owner", g->owner);
-    put_array_of(w, "keys", g->n_keys);
-    for (unsigned i = 0; i < g->n_keys; i++)
-        vi_write_str(w, grant_fingerprint(g->key[i], text));
+    write_keys(w, g, false);
+    write_keys(w, g, true);
 
     put_uint(w, "max_guests", g->max_guests);
     put_limit(w, "max_mib", g->max.memory_mib);
     put_limit(w, "max_vcpus", g->max.vcpus);
+    put_limit(w, "max_running_vcpus", g->max_running_vcpus);
     put_limit(w, "max_disk_mib", g->max.disk_mib);
     put_limit(w, "until", g->until);
     put_limit(w, "max_snapshots", g->max_snapshots);
@@ -89,7 +104,7 @@ void owners_write_status(struct daemon *d, struct vi_writer *w)
 /* ---- the parameters; false: the call has its error ---- */
 
 /* Adds them to those that the grant has. */
-static bool read_keys(struct granting *g, const char *text)
+static bool read_keys(struct granting *g, const char *text, bool only_start)
 {
     uint8_t key[GRANT_KEY_SIZE];
     const char *line;
@@ -104,6 +119,11 @@ static bool read_keys(struct granting *g, const char *text)
         if (!ssh_key_hash(line, key))
             return rpc_refuse(g->call, VI_EINVAL,
                               "a grant can't keep options such as `from=`: give the key alone");
+        if (only_start ? grant_has_key(&g->is, key) : grant_has_start_key(&g->is, key))
+            return rpc_refuse(g->call, VI_EINVAL,
+                              "a key can't be both the owner's and a start key: make another one");
+        if (only_start)
+            grant_mark_start_key(key);
         if (grant_has_key(&g->is, key))
             continue;
         if (g->is.n_keys == GRANT_KEYS)
@@ -136,7 +156,7 @@ static bool read_owner(struct granting *g)
         return true;
 
     g->is.n_keys = 0;
-    return read_keys(g, keys);
+    return read_keys(g, keys, false);
 }
 
 static bool read_added_keys(struct granting *g)
@@ -144,7 +164,9 @@ static bool read_added_keys(struct granting *g)
     char keys[sizeof g->keys];
 
     return rpc_copy_text(g->call, "added_keys", keys, sizeof keys) &&
-           (!keys[0] || read_keys(g, keys));
+           (!keys[0] || read_keys(g, keys, false)) &&
+           rpc_copy_text(g->call, "start_keys", keys, sizeof keys) &&
+           (!keys[0] || read_keys(g, keys, true));
 }
 
 /* A limit that the call doesn't name stays. */
@@ -386,6 +408,7 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
     read_limit(call, "max_guests", &g->is.max_guests);
     read_limit(call, "max_mib", &g->is.max.memory_mib);
     read_limit(call, "max_vcpus", &g->is.max.vcpus);
+    read_limit(call, "max_running_vcpus", &g->is.max_running_vcpus);
     read_limit(call, "max_disk_mib", &g->is.max.disk_mib);
     read_limit(call, "until", &g->is.until);
     read_rights(g);

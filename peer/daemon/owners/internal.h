@@ -14,7 +14,7 @@
 #define OWNER_CONSOLES      16
 #define OWNER_CONSOLES_EACH 4
 
-#define OWNER_PARAMS     256 /* bytes of a call that is made for an owner */
+#define OWNER_PARAMS     512 /* bytes of a call that is made for an owner */
 #define FINGERPRINT_TEXT 52
 
 /* Who is at a connection. It is compared with the grant at each use. */
@@ -30,7 +30,8 @@ struct owner_request {
     struct owner_session is;
     const struct rpc_entry *entry;
     struct vi_id *place; /* in `asking`, or NULL */
-    uint64_t force, check, position;
+    uint64_t force, check, position, run_time_s;
+    char nodes[OWNER_PARAMS - 200];
     struct vi_id guest, host;
     void (*found)(struct owner_request *q); /* when those two are known */
     char surplus_id[VI_ID_TEXT];
@@ -96,10 +97,19 @@ void owner_call_host(struct owner_request *q, const char *method, const uint8_t 
                      rpc_done *done);
 /* NULL: the call has its error. */
 struct owner_request *owner_request_new(struct daemon *d, struct rpc_call *call);
+/* Asks all hosts for the guests of its environment. `done` first calls owner_keep_own(), which
+ * leaves only the owner's, or returns NULL if the call has its error. q may be NULL. */
+void owner_ask_all(struct owner_request *q, void (*done)(struct roster *r));
+const struct env *owner_keep_own(struct roster *r);
 /* Looks for the parameter `guest` among the owner's guests. */
 void owner_find_guest(struct owner_request *q, void (*found)(struct owner_request *q));
 /* If err isn't 0, answers with it, and returns true. */
 bool owner_failed(struct owner_request *q, int err);
+
+/* reasons.c */
+rpc_method owner_do_queue, owner_do_explain;
+/* Adds what a job waits for, and why it has failed for each guest. */
+void owner_write_job(struct vi_writer *w, struct vi_reader job);
 
 /* consoles.c */
 rpc_method owner_do_console, owner_do_join;

@@ -19,4 +19,10 @@ void owners_write_grant(struct vi_writer *w, const struct env *e);
 /* The same for `root_qemu` in `status`. */
 void owners_write_status(struct daemon *d, struct vi_writer *w);
 
+/* Says whether the CPUs hold the environment back, and who has them. r lists its guests. For an
+ * owner, no other environment and no host is named. */
+#define OWNERS_VERDICT 400
+void owners_verdict(struct daemon *d, const struct roster *r, const struct env *e, bool for_owner,
+                    char out[OWNERS_VERDICT]);
+
 #endif

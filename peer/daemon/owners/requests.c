@@ -70,6 +70,8 @@ static const char *sentence_for(const char *method, int err)
     if (stops || !strcmp(method, "guest.reboot"))
         return "a guest didn't shut down, migrates, or is out of reach: see `show`. `stop --force` "
                "cuts its power";
+    if (strstr(method, ".start"))
+        return "not all guests have started: try again later, or ask the operator";
     return "that has failed, perhaps because the hosts lack capacity or don't answer: try again "
            "later, or ask the operator, who can see the reason";
 }
@@ -81,7 +83,7 @@ bool owner_failed(struct owner_request *q, int err)
 
 /* ---- the owner's guests ---- */
 
-static const struct env *keep_own(struct roster *r)
+const struct env *owner_keep_own(struct roster *r)
 {
     const struct env *e = leave_place(r->call);
     unsigned n = 0;
@@ -110,10 +112,18 @@ static void ask_roster(struct owner_request *q, bool one_guest, void (*done)(str
         rpc_error(q->call, VI_EAGAIN, BUSY);
 }
 
+void owner_ask_all(struct owner_request *q, void (*done)(struct roster *r))
+{
+    if (q && take_place(q) &&
+        !remote_ask_roster(q->d, &(struct roster_question){.env = q->is.env}, done, q) &&
+        leave_place(q))
+        rpc_error(q->call, VI_EAGAIN, BUSY);
+}
+
 static void on_all(struct roster *r)
 {
     struct owner_request *q = r->call;
-    const struct env *e = keep_own(r);
+    const struct env *e = owner_keep_own(r);
     if (!e)
         return;
 
@@ -140,7 +150,7 @@ static void refuse_guest(struct owner_request *q, const struct roster *r)
 static void on_located(struct roster *r)
 {
     struct owner_request *q = r->call;
-    if (!keep_own(r))
+    if (!owner_keep_own(r))
         return;
 
     if (!r->n_rows && vi_id_parse(&q->guest, r->question.name)) {
@@ -160,7 +170,7 @@ static void on_found(struct roster *r)
 {
     struct owner_request *q = r->call;
     const struct roster_row *best = NULL;
-    if (!keep_own(r))
+    if (!owner_keep_own(r))
         return;
 
     for (unsigned i = 0; i < r->n_rows; i++)
@@ -231,6 +241,9 @@ static void begin(struct owner_request *q, const uint64_t *guests)
                  owners_env_name(q->d, envs_by_id(q->d, &q->is.env), bridge));
     if (guests)
         put_uint(&w, "guests", *guests);
+    put_text_if_any(&w, "nodes", q->nodes);
+    if (q->run_time_s)
+        put_uint(&w, "run_time_s", q->run_time_s);
     put_text_if_any(&w, "surplus_id", q->surplus_id);
     put_text_if_any(&w, "snapshot", q->snapshot);
     if (q->force && rpc_takes(q->entry, "force"))
@@ -249,17 +262,50 @@ void owner_begin_for_guest(struct owner_request *q)
     begin(q, NULL);
 }
 
+static void on_counted(struct roster *r)
+{
+    struct owner_request *q = r->call;
+    const struct env *e = owner_keep_own(r);
+    if (!e)
+        return;
+
+    unsigned running = roster_granted_vcpus(r, e), most = e->grant.max_running_vcpus, needed = 0;
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
+        if (vi_id_equal(&row->is.id, &q->guest) && row->is.status == STATUS_OFF)
+            needed = row->is.boot_vcpus;
+
+    if (most && needed && running + needed > most)
+        rpc_error(q->call, VI_EFULL, PROVISION_VCPUS_REFUSAL, e->def.name, most, running, needed);
+    else
+        begin(q, NULL);
+}
+
+static void start_within_limit(struct owner_request *q)
+{
+    if (envs_by_id(q->d, &q->is.env)->grant.max_running_vcpus)
+        owner_ask_all(q, on_counted);
+    else
+        begin(q, NULL);
+}
+
 void owner_do_guest(struct daemon *d, struct rpc_call *call)
 {
     struct owner_request *q = owner_request_new(d, call);
     if (q)
-        owner_find_guest(q, owner_begin_for_guest);
+        owner_find_guest(q, strcmp(q->entry->name, "guest.start") ? owner_begin_for_guest
+                                                                  : start_within_limit);
 }
 
 void owner_do_env(struct daemon *d, struct rpc_call *call)
 {
     struct owner_request *q = owner_request_new(d, call);
-    if (q)
+    if (!q || !rpc_copy_text(call, "nodes", q->nodes, sizeof q->nodes))
+        return;
+
+    q->run_time_s = rpc_number(call, "run_time_s");
+    if (!q->run_time_s && vi_has_field(rpc_params(call), "run_time_s"))
+        rpc_error(call, VI_EAUTH, "only the operator can take a run time off: give a longer one");
+    else
         begin(q, NULL);
 }
 
@@ -312,15 +358,20 @@ static void on_waited(void *arg, int err, const void *bytes, size_t len)
         put_text(w, "phase", vi_field_text(job, "phase", text, sizeof text));
         put_uint(w, "done", (uint64_t)vi_field_number(job, "done"));
         put_uint(w, "total", (uint64_t)vi_field_number(job, "total"));
+        owner_write_job(w, job);
     }
     if (surplus.left) {
         write_surplus(w, surplus);
         put_text(w, "surplus_id", vi_field_text(job, "surplus_id", text, sizeof text));
     }
     if (code) {
+        char own[PROVISION_WHY];
+        bool is_own = *vi_field_text(job, "refusal", own, sizeof own);
+
         vi_write_str(w, "error");
         vi_write_error(w, code, VI_BY_CODE,
-                       sentence_for(vi_field_text(op, "kind", text, sizeof text), code));
+                       is_own ? own
+                              : sentence_for(vi_field_text(op, "kind", text, sizeof text), code));
     }
     rpc_end(q->call);
 }

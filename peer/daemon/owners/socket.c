@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/text.h"
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/core/rpc_takes.h"
@@ -17,7 +18,7 @@ const struct env *owner_env(struct daemon *d, const struct owner_session *s, boo
     const struct env *e = envs_by_id(d, &s->env);
 
     if (!e || e->removed || strcmp(e->def.home, d->me.cert.domain) ||
-        !grant_has_key(&e->grant, s->key))
+        !(grant_has_key(&e->grant, s->key) || grant_has_start_key(&e->grant, s->key)))
         return NULL;
     return changes && grant_has_ended(&e->grant, vi_clock_wall()) ? NULL : e;
 }
@@ -31,7 +32,7 @@ static unsigned find_envs(struct daemon *d, struct owner_session *s, const char 
 
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         tried.env = e->def.id;
-        if (!grant_has_key(&e->grant, s->key) || !owner_env(d, &tried, false))
+        if (!owner_env(d, &tried, false))
             continue;
 
         vi_text_item(names, cap, ", ", "%s", e->def.name);
@@ -120,11 +121,14 @@ const struct rpc_entry owner_methods[] = {
     {"env.show", owner_do_show, RPC_READ, TAKES(TEXT("name"))},
     {"locate", owner_do_locate, CHANGES, TAKES(NEEDED("guest"))}, /* a console waits by it */
     {"usage", owner_do_usage, RPC_READ, TAKES(TEXT("env"), TEXT("since"), TEXT("until"))},
+    {"queue", owner_do_queue, RPC_READ, NULL},
+    {"explain", owner_do_explain, RPC_READ, NULL},
     {"operation.wait", owner_do_wait, RPC_READ, TAKES(NEEDED("id"), NUMBER("after", UINT64_MAX))},
     {"env.resize", owner_do_resize, CHANGES,
      TAKES(TEXT("env"), NUMBER("guests", UINT32_MAX), FLAG("force"), TEXT("surplus_id"))},
-    {"env.start", owner_do_env, CHANGES, TAKES(TEXT("name"))},
-    {"env.stop", owner_do_env, CHANGES, TAKES(TEXT("name"), FLAG("force"))},
+    {"env.start", owner_do_env, CHANGES,
+     TAKES(TEXT("name"), LONG_NAME("nodes"), NUMBER("run_time_s", ENV_RUN_TIME_MAX))},
+    {"env.stop", owner_do_env, CHANGES, TAKES(TEXT("name"), LONG_NAME("nodes"), FLAG("force"))},
     {"guest.start", owner_do_guest, CHANGES, TAKES(NEEDED("guest"))},
     {"guest.stop", owner_do_guest, CHANGES, TAKES(NEEDED("guest"), FLAG("force"))},
     {"guest.reboot", owner_do_guest, CHANGES, TAKES(NEEDED("guest"))},
@@ -143,15 +147,30 @@ static bool names_another(struct rpc_call *call, const char *key, const struct e
     return vi_has_field(rpc_params(call), key) && !vi_field_is(rpc_params(call), key, e->def.name);
 }
 
+static bool is_for_start_keys(const char *method)
+{
+    static const char *const methods[] = {"retry",    "operation.wait", "env.show",
+                                          "queue",    "explain",        "env.start",
+                                          "env.stop", "guest.start",    "guest.stop"};
+
+    for (unsigned i = 0; i < ARRAY_SIZE(methods); i++)
+        if (!strcmp(method, methods[i]))
+            return true;
+    return false;
+}
+
 static bool allows(struct daemon *d, struct rpc_call *call, const struct rpc_entry *m)
 {
-    const struct env *e = owner_env(d, rpc_session(call), false);
+    const struct owner_session *s = rpc_session(call);
+    const struct env *e = owner_env(d, s, false);
     char why[200];
     if (m->method == do_key || m->method == do_login)
         return true;
 
     if (!e)
         return rpc_refuse(call, VI_EAUTH, "your key has no grant: ask the operator");
+    if (!grant_has_key(&e->grant, s->key) && !is_for_start_keys(m->name))
+        return rpc_refuse(call, VI_EAUTH, "this key may only show, start and stop");
     if (names_another(call, "name", e) || names_another(call, "env", e))
         return rpc_refuse(call, VI_EAUTH, "your grant is only for %s", e->def.name);
     if (m->access & RPC_CHANGES && grant_has_ended(&e->grant, vi_clock_wall()))

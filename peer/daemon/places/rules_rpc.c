@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/fields.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/named.h"
 #include "peer/daemon/places/ruled.h"
@@ -66,6 +67,7 @@ static void tell(struct daemon *d, struct rpc_call *call, const struct env *e)
 {
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", e->def.name);
+    put_uint(w, "shares", e->def.shares);
     places_rules_write(d, w, e);
     rpc_end(call);
 }
@@ -354,9 +356,17 @@ void places_do_env_priority(struct daemon *d, struct rpc_call *call)
 {
     const char *name = rpc_text(call, "name");
     uint64_t priority = rpc_number_or(call, "priority", ENV_PRIORITY);
+    uint64_t shares = rpc_number(call, "shares");
+    bool has_shares = vi_has_field(rpc_params(call), "shares");
     char why[300] = "";
-    int err;
-    err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
+    int err = 0;
+
+    if (has_shares && !shares)
+        err = vi_fail(VI_EINVAL, why, sizeof why, "`shares` must be from 1 to %d", ENV_SHARES_MAX);
+    else if (has_shares)
+        err = envs_limit(d, name, ENV_PART_SHARES, (unsigned)shares, why, sizeof why);
+    if (!err && (!has_shares || vi_has_field(rpc_params(call), "priority")))
+        err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
     if (!rpc_failed(call, err, why))
         answer(d, call, name);
 }

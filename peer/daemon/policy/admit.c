@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/common/keeper/settings.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/ethernet/ethernet.h"
@@ -87,8 +88,13 @@ static const char *against_off(struct daemon *d, const struct handover_guest *g,
     const struct kept_guest *other;
     unsigned kept = host_arrivals(d);
     char name[HV_FULL_NAME_MAX];
-    if (!net_is_member(d, from) &&
-        (g->off != HANDOVER_STAYS_OFF || !abroad_is_ours(d, envs_by_id(d, &g->env))))
+    const struct env *e = envs_by_id(d, &g->env);
+    bool visits = !net_is_member(d, from) && !abroad_is_ours(d, e);
+    bool is_awaited_node =
+        e && desc->kept && !guest_is_hosts_own(desc->options) && daemon_now() < e->invited_until;
+
+    /* The lender's limits are checked when it starts. */
+    if ((!net_is_member(d, from) && g->off != HANDOVER_STAYS_OFF) || (visits && !is_awaited_node))
         return "a guest that is off stays in its domain";
     if (host_draining(d))
         return "this host is being drained";
@@ -104,6 +110,8 @@ static const char *against_off(struct daemon *d, const struct handover_guest *g,
             return "this host keeps a guest with the same name or UUID";
         kept++;
     }
+    if (visits && kept >= HV_GUESTS_MAX / 2)
+        return "this host keeps its other places for its own domain's guests";
     return kept >= HV_GUESTS_MAX ? "this host keeps 1024 guests, which is the most" : NULL;
 }
 

@@ -30,16 +30,18 @@ struct policy_choosing {
 struct errand {
     enum {
         ERRAND_FREE,
-        ERRAND_WAITS, /* until `again` */
-        ERRAND_ASKS,  /* the other hosts */
-        ERRAND_OFFERS /* the handover has it */
+        ERRAND_WAITS,  /* until `again` */
+        ERRAND_ASKS,   /* the other hosts */
+        ERRAND_OFFERS, /* the handover has it */
+        ERRAND_FAILED  /* until the job that has sent it hears why, or until `again` */
     } state;
-    enum { ERRAND_DRAIN, ERRAND_MIGRATE, ERRAND_START } kind;
+    enum { ERRAND_DRAIN, ERRAND_MIGRATE, ERRAND_START, ERRAND_SEND } kind;
     struct rpc_call *call; /* NULL: nobody waits for an answer */
     struct vi_id guest, peer;
-    bool named;     /* the operator has chosen `peer` */
-    bool is_new;    /* ERRAND_START: it has just been created, so its vCPUs count, too */
-    bool is_queued; /* a start that hasn't fitted here, and waits for others to leave */
+    bool named;      /* the operator has chosen `peer` */
+    bool is_new;     /* ERRAND_START: it has just been created */
+    bool seeks_cpus; /* ERRAND_START: its vCPUs count, too */
+    bool is_queued;  /* a start that hasn't fitted here, and waits for others to leave */
     bool force, salvage, drops_snapshots;
     vi_time began, again;
     unsigned n_failed;

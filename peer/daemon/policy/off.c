@@ -1,6 +1,7 @@
 /* Finds another host for a guest that is off: for `violin migrate`, for a drain, and for `violin
- * guest start` if this host has no room. The policy core knows only guests that run. A new guest
- * also leaves for CPUs that aren't claimed, since that costs no pause yet.
+ * guest start` if this host has no room. The policy core knows only guests that run. A new guest,
+ * and a node in mode `auto`, also leave for CPUs that aren't claimed, since that costs no pause
+ * yet.
  *
  *   WAITS until the guest is off → ASKS the hosts → OFFERS it to the one with the most free memory
  *
@@ -12,7 +13,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/federation/visitors.h"
@@ -26,6 +27,8 @@
 #define IMAGES_WITHIN   (2 * VI_MIN)  /* while an operator waits */
 #define DRAINED_AT_ONCE 2
 #define STARTS_AT_ONCE  2 /* that leave for lack of memory: by default a host takes no more */
+#define SENT_AT_ONCE    8
+#define FAILURE_KEPT    (5 * VI_SEC)
 
 static struct errand *errand_of(const struct daemon *d, const struct vi_id *guest)
 {
@@ -56,6 +59,14 @@ static void start_here(struct daemon *d, struct errand *e)
         guests_start(d, e->call, &e->guest);
 }
 
+static void keep_failure(struct errand *e, const char *why)
+{
+    if (why != e->why)
+        snprintf(e->why, sizeof e->why, "%s", why);
+    e->state = ERRAND_FAILED;
+    e->again = daemon_now() + FAILURE_KEPT;
+}
+
 /* A start is tried here after all: the hypervisor may find more room than the policy grants. */
 static void give_up(struct daemon *d, struct errand *e, int err, const char *why)
 {
@@ -65,7 +76,9 @@ static void give_up(struct daemon *d, struct errand *e, int err, const char *why
     e->state = ERRAND_FREE;
     if (g && e->kind == ERRAND_DRAIN)
         snprintf(g->stays, sizeof g->stays, "%.*s", GUEST_WHY - 1, why);
-    if (e->kind == ERRAND_START)
+    if (e->kind == ERRAND_SEND)
+        keep_failure(e, why);
+    else if (e->kind == ERRAND_START)
         start_here(d, e);
     else if (e->call)
         rpc_error(e->call, err, "%s stays on %s: %s", has_name ? g->is.name : "the guest",
@@ -87,7 +100,7 @@ bool policy_off_moved(struct daemon *d, const struct vi_id *guest, int err, cons
         return true; /* an earlier handover has ended */
     if (!err && e->is_new)
         provision_disk_left_unused(d, guest);
-    if (!err || (!e->call && e->kind != ERRAND_DRAIN)) {
+    if (!err || (!e->call && e->kind != ERRAND_DRAIN && e->kind != ERRAND_SEND)) {
         if (e->call) /* the event loop has stood still for the whole handover */
             rpc_error(e->call, VI_ESTATE, "it has migrated to %s", net_member_name(d, &e->peer));
         e->state = ERRAND_FREE;
@@ -103,7 +116,10 @@ bool policy_off_moved(struct daemon *d, const struct vi_id *guest, int err, cons
         vi_text_add(e->why, sizeof e->why, "%s hasn't taken it: ", net_member_name(d, &e->peer));
     vi_text_add(e->why, sizeof e->why, "%s", why);
 
-    if (images_awaited(why) && (!e->call || daemon_now() - e->began < IMAGES_WITHIN)) {
+    bool is_early =
+        e->kind == ERRAND_SEND && err == VI_EAGAIN && daemon_now() - e->began < OFF_WITHIN;
+    if (is_early ||
+        (images_awaited(why) && (!e->call || daemon_now() - e->began < IMAGES_WITHIN))) {
         wait_for(e, ASK_AGAIN);
     } else if (e->named || e->n_failed == ARRAY_SIZE(e->failed)) {
         give_up(d, e, err, e->why);
@@ -126,12 +142,14 @@ static void offer(struct daemon *d, struct errand *e)
     static const char *const reasons[] = {
         [ERRAND_DRAIN] = "it is off, and its host is being drained",
         [ERRAND_MIGRATE] = "ordered by an operator",
-        [ERRAND_START] = "an operator starts it, and its host has no room"};
+        [ERRAND_START] = "an operator starts it, and its host has no room",
+        [ERRAND_SEND] = "it is about to start, and has its place there"};
     const struct handover_wish wish = {.salvage = e->salvage,
                                        .drops_snapshots =
                                            e->drops_snapshots && e->kind == ERRAND_MIGRATE,
                                        .forced = e->force && e->kind == ERRAND_MIGRATE,
-                                       .keeps_thin = e->kind == ERRAND_MIGRATE};
+                                       .keeps_thin = e->kind == ERRAND_MIGRATE,
+                                       .is_awaited = e->kind == ERRAND_SEND};
     char why[HANDOVER_WHY];
     if (e->kind == ERRAND_DRAIN && waits_for_job(d, &e->guest)) {
         e->state = ERRAND_FREE; /* policy_off_drain() comes back to it */
@@ -262,7 +280,7 @@ static bool awaits_figures(struct daemon *d, const struct errand *e, const struc
 
     (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
     kb += ordered_kb(d) + size_of(g).kb + (uint64_t)d->cfg.memory_reserve * 1024;
-    if (!e->is_new && host_machine(d)->free_kb >= kb && fits_here(d, g))
+    if (!e->seeks_cpus && host_machine(d)->free_kb >= kb && fits_here(d, g))
         return false;
     return daemon_now() - e->began < FIGURES_MOST && !policy_is_younger(d, e->began);
 }
@@ -312,7 +330,7 @@ static void on_loads(const struct provision_loads *l)
         e->peer = best->id;
         offer(l->d, e);
     } else {
-        e->is_new = false; /* it starts as any other guest does */
+        e->is_new = e->seeks_cpus = false; /* it starts as any other guest does */
         wait_for(e, 0);
     }
 }
@@ -348,6 +366,32 @@ static void offer_to_named(struct daemon *d, struct errand *e, const struct kept
     offer(d, e);
 }
 
+/* A visitor's home chooses only among the hosts that take part in its environment. */
+static void send_when_ready(struct daemon *d, vi_time now, struct errand *e,
+                            const struct kept_guest *g)
+{
+    const struct env *env = envs_by_id(d, &g->is.env);
+    bool is_known = (net_is_member(d, &e->peer) && !visitor_env(d, &e->guest)) ||
+                    (env && envs_has_host(env, &e->peer));
+    unsigned sending = 0;
+    struct cert c;
+
+    if (is_known && !net_is_member(d, &e->peer) && !net_foreign(d, &e->peer, &c)) {
+        is_known = false; /* until a question has opened a session */
+        (void)calls_ask(d->calls, now, &e->peer, CALL_OFFERS, (const uint8_t *)"", 0, on_told,
+                        NULL);
+    }
+    for (const struct errand *o = d->orders->errands; o < d->orders->errands + ERRANDS; o++)
+        sending += o->state == ERRAND_OFFERS;
+
+    if (is_known && sending < SENT_AT_ONCE)
+        offer_to_named(d, e, g);
+    else if (is_known || now - e->began < OFF_WITHIN)
+        wait_for(e, LOOK_AGAIN);
+    else
+        give_up(d, e, VI_ETIMEDOUT, "its new host hasn't got ready for it");
+}
+
 /* ---- the turn ---- */
 
 static unsigned leaving_starts(const struct daemon *d)
@@ -370,7 +414,7 @@ static void go_on(struct daemon *d, vi_time now, struct errand *e)
         give_up(d, e, VI_EAGAIN, "it isn't off any more; try again");
     } else if (starts && awaits_figures(d, e, g)) {
         wait_for(e, vi_poll_rest(now - e->began, LOOK_AGAIN));
-    } else if (e->is_new) {
+    } else if (e->seeks_cpus) {
         ask_loads(d, e, g);
     } else if (starts && !e->is_queued && fits_here(d, g)) {
         start_here(d, e);
@@ -384,7 +428,9 @@ static void go_on(struct daemon *d, vi_time now, struct errand *e)
         wait_for(e, LOOK_AGAIN);
     } else {
         g->watch.moves_off = true;
-        if (e->named)
+        if (e->kind == ERRAND_SEND)
+            send_when_ready(d, now, e, g);
+        else if (e->named)
             offer_to_named(d, e, g);
         else
             ask_hosts(d, e);
@@ -423,6 +469,8 @@ void policy_off_turn(struct daemon *d, vi_time now)
             give_way(d, e);
         if (e->state == ERRAND_WAITS && now >= e->again)
             go_on(d, now, e);
+        if (e->state == ERRAND_FAILED && now >= e->again)
+            e->state = ERRAND_FREE;
         if (e->state != ERRAND_OFFERS)
             continue;
 
@@ -504,6 +552,25 @@ void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
         return;
     e->kind = ERRAND_START;
     e->is_new = is_new;
+    e->seeks_cpus = is_new || (g->is.origin == ORIGIN_MADE && !g->is.head &&
+                               !strcmp(d->cfg.mode, "auto") && !host_paused(d));
+}
+
+int policy_off_send(struct daemon *d, const struct vi_id *guest, const struct vi_id *to, char *why,
+                    size_t cap)
+{
+    struct errand *e = errand_of(d, guest);
+
+    if (e && e->state == ERRAND_FAILED) {
+        e->state = ERRAND_FREE;
+        return vi_fail(VI_EREFUSED, why, cap, "%s", e->why);
+    }
+    if (!e && (e = errand_new(d, guest, NULL))) {
+        e->kind = ERRAND_SEND;
+        e->named = true;
+        e->peer = *to;
+    }
+    return VI_EAGAIN;
 }
 
 /* ---- a drain ---- */

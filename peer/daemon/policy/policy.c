@@ -248,7 +248,8 @@ static void warn_of_shortage(struct daemon *d)
     static const char *const remedies[] = {
         [POLICY_HELD] = "let a guest migrate, or stop one",
         [POLICY_COSTLY] = "wait, or use `violin migrate`",
-        [POLICY_NO_HOST] = "add a host, or stop a guest",
+        [POLICY_NO_HOST] =
+            "add a host, stop a guest, or see whether `violin domains` has room for it",
         [POLICY_FAILING] = "fix the cause that `violin history` names",
         [POLICY_COPYING] = "wait, or stop another guest",
     };

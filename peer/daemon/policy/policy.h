@@ -63,6 +63,10 @@ void policy_do_migrate(struct daemon *d, struct rpc_call *call);
 /* off.c */
 /* The method `guest.start` for this host's own guests. */
 void policy_do_guest_start(struct daemon *d, struct rpc_call *call);
+/* Lets a guest that is off migrate to that host. It is asked again until the guest has left, and
+ * returns VI_EAGAIN, or once an error with why. */
+int policy_off_send(struct daemon *d, const struct vi_id *guest, const struct vi_id *to, char *why,
+                    size_t cap);
 /* Has a drain still to take a guest that is off? */
 bool policy_off_leave(const struct daemon *d);
 

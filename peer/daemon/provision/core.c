@@ -77,8 +77,9 @@ enum provision_right provision_question_needs(const uint8_t *data, size_t len)
         return PROVISION_NEEDS_ENV;
     if (q.ask == PROVISION_ASK_WHAT || q.ask == PROVISION_ASK_LIST)
         return PROVISION_ANYBODY;
-    return q.ask == PROVISION_ASK_SET && q.want != WANT_RUN ? PROVISION_NEEDS_OPERATE
-                                                            : PROVISION_NEEDS_ENV;
+
+    bool stops = q.ask == PROVISION_ASK_SET && q.want != WANT_RUN;
+    return stops || q.ask == PROVISION_ASK_SEND ? PROVISION_NEEDS_OPERATE : PROVISION_NEEDS_ENV;
 }
 
 const char *provision_would_change(struct provision *m, const uint8_t *data, size_t len,
@@ -112,14 +113,16 @@ int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, 
     int err = provision_question_decode(&q, data, len);
     if (err || q.ask == PROVISION_ASK_INVITE)
         return err ? err : VI_EPROTO;
+
+    bool is_for_lock = q.ask >= PROVISION_ASK_LOCK && q.ask <= PROVISION_ASK_UNLOCK;
     /* Without its records, the core would say that a job isn't known, which means: dropped. */
-    if (!m->loaded && q.ask < PROVISION_ASK_LOCK)
+    if (!m->loaded && !is_for_lock)
         return VI_EAGAIN;
     memset(&a, 0, sizeof a);
     m->due = now;
     if (q.ask == PROVISION_ASK_WHAT)
         provision_job_what(m, &q, &a);
-    else if (q.ask >= PROVISION_ASK_LOCK)
+    else if (is_for_lock)
         provision_lock_asked(m, now, from, &q, &a);
     else
         provision_guest_asked(m, now, from, &q, &a);
@@ -163,11 +166,14 @@ void provision_surveyed(struct provision *m, vi_time now, uint64_t token,
 
         j->search.token = 0;
         j->search.again = now + PROVISION_SOON;
-        if (s)
-            note_names(j, s);
-        if (s && (j->phase == JOB_LOOKING || j->phase == JOB_SETTING))
+        if (!s)
+            continue;
+
+        note_names(j, s);
+        j->running_vcpus = s->running_vcpus;
+        if (j->phase == JOB_LOOKING || j->phase == JOB_SETTING)
             provision_order_surveyed(m, now, j, s);
-        else if (s && j->phase != JOB_DROPPING)
+        else if (j->kind == PROVISION_MAKE && j->phase != JOB_DROPPING)
             provision_census_surveyed(now, j, s);
     }
 }

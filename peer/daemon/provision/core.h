@@ -42,7 +42,7 @@
  * guest with a second network card that is outside of the environment. */
 #define PROVISION_GUESTS    64
 #define PROVISION_JOBS      8   /* at work on one host, and as many that have waited for a turn */
-#define PROVISION_WAITING   512 /* for their turns; an environment has only one */
+#define PROVISION_WAITING   512 /* for their turns */
 #define PROVISION_HERE      128 /* guests that are being made or promised on one host at a time */
 #define PROVISION_HOSTS     64  /* that one job looks at: those that suit its guests best */
 #define PROVISION_LOOKED_AT 128 /* hosts that list one environment's nodes for a job */
@@ -61,6 +61,7 @@
 #define PROVISION_WHY          GUEST_WHY
 #define PROVISION_LISTED       14 /* guests in one answer; the others are asked for next */
 #define PROVISION_COMPARED     12 /* the same with what LOOK compares */
+#define PROVISION_MEASURED     8  /* the same with what places a START */
 
 /* At the guest's host. */
 #define PROVISION_TERM     (60 * VI_SEC)  /* of a lease, since the job has last asked for it */
@@ -87,6 +88,8 @@ struct provision_spec {
     uint32_t vcpus;      /* 1 to 128 */
     uint64_t kb, max_kb; /* 16 MiB ≤ kb ≤ max_kb */
     uint32_t weight;     /* 1 to 65535 */
+    uint32_t head_vcpus; /* at most a node's; 0: the same */
+    uint64_t head_kb;    /* likewise; its maximum is in a node's proportion */
     /* An HVM guest, with a device model. Without a kernel it boots from its first disk. */
     bool hvm, no_kernel;
     bool uefi;
@@ -195,13 +198,30 @@ struct provision_search {
     const struct provision_spec *spec;
     unsigned nodes;                 /* its guests but for the head */
     const char *domain;             /* "": this one */
-    const struct turn_place *place; /* that its turn has given it, or NULL */
+    const struct turn_place *place; /* that its turn has given it, or that it has; or NULL */
 };
 
 struct provision_verdict {
     struct turn_verdict is;
     char domain[PROVISION_DOMAIN]; /* of its place; "": this one */
     const char *why;               /* for people; a constant */
+};
+
+/* What an environment's starts go by. */
+struct provision_terms {
+    bool may_send;     /* this host has the right to let stopped nodes migrate */
+    bool is_automatic; /* its mode is `auto`, so they migrate for CPUs, too */
+    bool on_lan;
+    unsigned most_vcpus;            /* that may run, by its grant; 0: any */
+    char sent_to[PROVISION_DOMAIN]; /* the other domain that an operator has moved it to, or "" */
+};
+
+/* It takes the environment, its `most_vcpus`, those that run, and those that are to start. */
+#define PROVISION_VCPUS_REFUSAL "the grant of %s lets %u vCPUs run: %u run, and this needs %u more"
+
+/* Those that a START or STOP is for, by their numbers. If none is named, it is for all. */
+struct provision_nodes {
+    uint8_t is_named[PROVISION_GUESTS + 1];
 };
 
 enum provision_kind {
@@ -250,6 +270,14 @@ struct provision_hooks {
     void (*verdict)(void *arg, const struct vi_id *env, struct provision_verdict *out);
     /* The time since 1970, by which a job knows after a restart how long it has waited. */
     vi_time (*wall)(void *arg);
+    /* Without this hook and the next two, nodes start where they are. */
+    void (*terms)(void *arg, const struct vi_id *env, struct provision_terms *out);
+    /* Could this stopped node migrate, and with how large disks? */
+    bool (*may_leave)(void *arg, const struct vi_id *guest, uint32_t *disk_mib);
+    /* Lets it migrate to that host, which may be this one: then that gets ready for it. Returns
+     * VI_EAGAIN while it is on its way, 0 if it isn't here, or an error with why. */
+    int (*send)(void *arg, const struct vi_id *env, const struct vi_id *guest,
+                const struct vi_id *to, char why[PROVISION_WHY]);
     /* Will it never answer again? May be NULL. */
     bool (*is_revoked)(void *arg, const struct vi_id *host);
     /* Has a host only just come, and not said yet how much room it has? May be NULL. */
@@ -344,6 +372,8 @@ struct provision_survey {
     char absent[PROVISION_WHY];  /* the same for one that is known to have nodes, and to be away */
     char absent_node[PROVISION_WHY]; /* names one that no failover has brought from such a host */
 
+    unsigned running_vcpus; /* of the guests that its grant covers */
+
     /* The nodes. */
     unsigned n_guests;
     struct provision_found {
@@ -430,6 +460,10 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name, enum provision_kind kind,
                     bool force, unsigned least, const struct provision_spec *spec, char *why,
                     size_t cap);
+/* A START or STOP of some nodes. Several may be under way if they have no node in common. */
+int provision_order_nodes(struct provision *m, vi_time now, const struct vi_id *id,
+                          const struct vi_id *env, const char *env_name, enum provision_kind kind,
+                          bool force, const struct provision_nodes *nodes, char *why, size_t cap);
 /* The START that has just begun needn't fail for absent hosts: their guests have failed over. */
 void provision_order_ignore_absent(struct provision *m, const struct vi_id *id);
 
@@ -448,7 +482,7 @@ struct provision_site {
 
 struct provision_item_view {
     unsigned number;
-    bool head, placed, done;
+    bool head, placed, done, failed;
     unsigned differs; /* LOOK: bits of enum provision_difference */
     struct vi_id uuid, host;
     const char *state; /* in words, such as "being made" or "running" */
@@ -457,14 +491,16 @@ struct provision_item_view {
 struct provision_job_view {
     struct vi_id id, env;
     enum provision_kind kind;
-    /* "waiting", "placing", "making", "starting", "dropping", "looking", "working", "done" or
-     * "failed" */
+    /* "waiting", "placing", "making", "starting", "dropping", "looking", "moving", "working",
+     * "done" or "failed" */
     const char *phase;
     char env_name[PROVISION_NAME];
     char why[PROVISION_WHY];
     bool over, committed;
-    uint32_t until_s;                      /* that it is expected to wait; 0: not known */
-    bool part;                             /* REMOVE: only of some guests */
+    uint32_t until_s; /* that it is expected to wait; 0: not known */
+    bool has_list;
+    bool is_own_fault; /* `why` is about the order alone, so an owner may read it */
+    bool part;         /* REMOVE: only of some guests */
     bool surplus[PROVISION_GUESTS + 1];    /* by number: a resize has failed for want of `force` */
     struct vi_id surplus_id;               /* a hash of those guests' UUIDs */
     struct vi_id withholder;               /* has recovered guests that it left alone; zero: none */
@@ -478,8 +514,8 @@ struct provision_job_view {
 };
 bool provision_find_job(const struct provision *m, const struct vi_id *id,
                         struct provision_job_view *out);
-/* Ends a job that waits, or drops the guests that it is making. VI_EEXPIRED: it is committed, or no
- * such job. */
+/* Ends a job that waits or moves nodes, or drops the guests that it is making. VI_EEXPIRED: it is
+ * committed, or no such job. */
 int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id);
 bool provision_job_next(const struct provision *m, unsigned *pos, struct provision_job_view *out);
 

@@ -124,7 +124,7 @@ static void visit(struct provision *m, vi_time now, struct provision_job *j,
     while (v->used && vi_id_equal(host, &m->cfg.self)) {
         struct provision_answer a = {0};
         q.number = v->from;
-        provision_list(m, &m->cfg.self, &q, &a);
+        provision_list(m, now, &m->cfg.self, &q, &a);
         provision_census_answered(m, now, j, v, 0, &a);
     }
 

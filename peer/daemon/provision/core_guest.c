@@ -267,6 +267,8 @@ static void set_want(struct provision *m, vi_time now, struct kept_guest *g, enu
     bool stayed = g->is.want != WANT_REMOVE;
 
     keeper_want(m->cfg.keeper, g, want);
+    if (want == WANT_STOP || want == WANT_KILL)
+        g->stop_ordered_at = now;
     if (stayed && g->is.want == WANT_REMOVE)
         provision_note_deleted(m, now, &g->is);
 }
@@ -346,13 +348,26 @@ static void say_kept(const struct provision *m, const struct kept_guest *g,
     provision_say(a->why, is_unconfirmed ? PHRASE_STOP_UNCONFIRMED : g->why);
 }
 
+static void send_guest(const struct provision *m, const struct provision_question *q,
+                       struct provision_answer *a)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    int err = h->send ? h->send(h->arg, &q->env, &q->guest, &q->to, a->why) : VI_EUNSUPPORTED;
+
+    a->state = !err ? GUEST_NONE : err == VI_EAGAIN ? GUEST_MOVING : GUEST_REFUSED;
+}
+
 void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id *from,
                            const struct provision_question *q, struct provision_answer *a)
 {
     const struct provision_guest *g;
     const struct kept_guest *kept;
     if (q->ask == PROVISION_ASK_LIST) {
-        provision_list(m, from, q, a);
+        provision_list(m, now, from, q, a);
+        return;
+    }
+    if (q->ask == PROVISION_ASK_SEND) {
+        send_guest(m, q, a);
         return;
     }
     if (!follow(m, now, from, q, a))

@@ -30,7 +30,10 @@ enum provision_ask {
     PROVISION_ASK_UNLOCK,
     /* To another domain's representative, and from that to its hosts: take part in `env`, since
      * `number` guests of this description may come. visitors.c answers it, and not the core. */
-    PROVISION_ASK_INVITE
+    PROVISION_ASK_INVITE,
+    /* The stopped `guest` is to migrate. Its host answers GUEST_MOVING, then GUEST_NONE or
+     * GUEST_REFUSED. The destination `to` gets the question, too, and takes part in `env`. */
+    PROVISION_ASK_SEND
 };
 
 /* The state of a guest, as its host tells it. The numbers are sent to other hosts. */
@@ -66,12 +69,13 @@ struct provision_question {
      * removal takes snapshots along; for a census: the environment is new. */
     bool committed;
     /* LIST: WANT_REMOVE if these guests are to be removed, and the asker heeds GUEST_WAIT.
-     * WANT_RUN if they are to start or stop, which brings `start`. */
+     * WANT_RUN if they are to start or stop, which brings `start`, and with traits `may_leave`. */
     enum guest_want want;
     size_t len; /* of the description, which belongs to the caller */
     const uint8_t *description;
     struct guest_disks disks; /* LEASE, MAKE */
     bool cloud;               /* LEASE, MAKE: its last disk is a seed */
+    struct vi_id to;
 };
 
 /* What is compared with a spec one by one. */
@@ -91,6 +95,9 @@ struct provision_listed {
     uint64_t print;
     struct provision_traits traits;
     struct guest_start start;
+    bool may_leave;
+    uint32_t disk_mib;
+    uint32_t stopped_ms; /* since a job has last ordered its stop; 0: none has */
 };
 
 /* The states of a list: one of its guests has snapshots, or it leaves recovered guests out. */
@@ -154,6 +161,12 @@ struct provision_item {
     bool done;  /* for the job's present phase */
     unsigned differs;
     struct guest_start start;
+    bool has_failed;
+    /* START */
+    struct vi_id from; /* its present host, while another is chosen */
+    bool may_leave;
+    uint32_t vcpus, mib, disk_mib;
+
     bool cleared; /* for `remake`: nobody else has made it meanwhile */
     bool remake;  /* the job is committed, and the host has lost the guest */
     enum provision_state state;
@@ -233,10 +246,11 @@ enum provision_job_phase {
     JOB_LOOKING,
     JOB_SETTING,
     JOB_WAITING,
+    JOB_MOVING,
     JOB_OVER
 };
 
-/* A MAKE's dealings with other domains. */
+/* A MAKE's or START's dealings with other domains. */
 struct provision_away {
     enum {
         AWAY_UNDECIDED,
@@ -265,6 +279,15 @@ struct provision_turn {
     vi_time again;
 };
 
+/* How far a START is with the choice of its hosts. */
+struct provision_start {
+    enum { START_UNPLACED, START_MIGRATING, START_PLACED } stage;
+    bool stays;       /* a migration has failed, so the nodes start where they are */
+    bool is_needy;    /* in mode `observe`, a node only leaves a host that lacks its memory */
+    bool was_stopped; /* by an order on another host, while it waited */
+    unsigned vcpus;   /* of the guests that it starts */
+};
+
 struct provision_job {
     struct provision_job *next; /* a later one */
     bool used;
@@ -275,11 +298,12 @@ struct provision_job {
     struct provision_spec spec;
     bool force;
     bool ignores_absent; /* hosts that are known to be away */
-    bool misses_node;    /* such a host has one that no other has taken over */
-    bool killing;        /* guests that didn't stop in time are being destroyed */
-    bool fresh;          /* MAKE: the environment was created for this job; LOOK: there is a spec */
-    bool written;        /* there is a record of the job */
-    bool counted;        /* what had to wait for the lock or the first census has begun */
+    bool is_own_fault;
+    bool misses_node; /* such a host has one that no other has taken over */
+    bool killing;     /* guests that didn't stop in time are being destroyed */
+    bool fresh;       /* MAKE: the environment was created for this job; LOOK: there is a spec */
+    bool written;     /* there is a record of the job */
+    bool counted;     /* what had to wait for the lock or the first census has begun */
     struct vi_id surplus[PROVISION_GUESTS + 1]; /* a resize has found these, from `least` on */
     struct vi_id surplus_id, confirmed; /* their hash, or zero; the one that was agreed to */
     struct vi_id withholder;            /* a host that has answered LIST_WITHHOLDS, or zero */
@@ -289,6 +313,9 @@ struct provision_job {
     struct provision_census census;
     struct provision_away away;
     struct provision_turn turn;
+    struct provision_nodes nodes;
+    struct provision_start start;
+    unsigned running_vcpus; /* by the latest survey */
     unsigned least;
     unsigned wave;         /* guests of one wave are told together, the lowest wave first */
     vi_time delayed_until; /* START: the next wave waits until then */
@@ -349,7 +376,7 @@ enum provision_state provision_kept_state(const struct provision *m, const struc
 /* Is that guest out of this question's reach? With NULL: any guest of its environment. */
 bool provision_withholds(const struct provision *m, const struct vi_id *from,
                          const struct provision_question *q, const struct vi_id *guest);
-void provision_list(const struct provision *m, const struct vi_id *from,
+void provision_list(const struct provision *m, vi_time now, const struct vi_id *from,
                     const struct provision_question *q, struct provision_answer *a);
 
 /* core_job.c, core_order.c */
@@ -383,6 +410,11 @@ int provision_job_begin(struct provision *m, vi_time now, struct provision_job *
                         char *why, size_t cap);
 const char *provision_host_name(const struct provision *m, const struct vi_id *host);
 void provision_order_conclude(struct provision *m, struct provision_job *j);
+bool provision_has_list(const struct provision_nodes *nodes);
+bool provision_is_meant(const struct provision_nodes *nodes, unsigned number);
+/* May such an order be under way beside that job of the same environment? */
+bool provision_goes_beside(const struct provision_job *j, enum provision_kind kind,
+                           const struct provision_nodes *nodes);
 
 /* core_look.c */
 /* Makes it a job that has just begun to look. */
@@ -412,11 +444,30 @@ void provision_choose_domain(struct provision *m, struct provision_job *j);
 bool provision_is_worth_leaving(const struct provision_job *j);
 /* The job has failed. Notes whether it begins anew after dropping its guests. */
 void provision_domain_failed(struct provision_job *j);
+/* Is it a host of another domain? `domain` gets that one's name, or "". */
+bool provision_domain_is(const struct provision *m, const struct vi_id *host,
+                         char domain[PROVISION_DOMAIN]);
 bool provision_is_abroad(const struct provision *m, const struct vi_id *host);
 /* Is it a host of a domain that the job has tried in vain? */
 bool provision_has_given_up(const struct provision *m, const struct provision_job *j,
                             const struct vi_id *host);
 unsigned provision_count_nodes(const struct provision_job *j);
+
+/* place/core_start.c */
+struct provision_terms provision_terms_of(const struct provision *m, const struct provision_job *j);
+/* Returns 0 if the grant lets so many more vCPUs run, or VI_EFULL with the job's `why`. */
+int provision_check_vcpus(const struct provision *m, struct provision_job *j, unsigned vcpus);
+/* Must the START wait for its grant, or for an earlier one? Then its `why` says so. */
+bool provision_is_held(const struct provision *m, struct provision_job *j);
+/* Returns the wish for the nodes that it starts, of kind NONE if they need no turn. `domain` gets
+ * the other domain in which they must run, or "". */
+struct turn_request provision_start_request(const struct provision *m,
+                                            const struct provision_job *j,
+                                            char domain[PROVISION_DOMAIN]);
+/* For a START that has found its nodes. False: it waits, places them, or has failed. */
+bool provision_may_start(struct provision *m, vi_time now, struct provision_job *j);
+void provision_start_tick(struct provision *m, vi_time now, struct provision_job *j);
+void provision_start_answered(vi_time now, struct provision_item *t, enum provision_state state);
 
 /* place/core_table.c */
 /* A new job is all zeros, and goes at the next tick unless it is `used`. NULL: no memory. */

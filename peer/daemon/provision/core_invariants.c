@@ -127,7 +127,8 @@ static const char *job_broken(const struct provision *m, const struct provision_
     if (asks_too_many(j))
         return "a job asks more hosts at once than it may";
     for (const struct provision_job *o = m->jobs; works(j) && o != j; o = o->next)
-        if (works(o) && vi_id_equal(&o->env, &j->env))
+        if (works(o) && vi_id_equal(&o->env, &j->env) &&
+            !provision_goes_beside(o, j->kind, &j->nodes))
             return "an environment has two jobs";
     return NULL;
 }

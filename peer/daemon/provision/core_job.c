@@ -256,6 +256,8 @@ static void unanswered(struct provision *m, vi_time now, struct provision_job *j
         provision_place_refused(j, t, "its host doesn't answer");
     else if (j->phase == JOB_MAKING)
         give_up(j, now, "a host that is to make a guest doesn't answer any more");
+    else if (j->phase == JOB_MOVING)
+        provision_start_answered(now, t, GUEST_REFUSED);
     else if (j->phase == JOB_RUNNING && now - t->since > PROVISION_GIVEN_UP &&
              provision_is_abroad(m, &t->host))
         lose(j, t, "in another domain doesn't answer");
@@ -345,6 +347,7 @@ static void answered(struct provision *m, vi_time now, struct provision_job *j,
         t->again = now + provision_rest(j, now);
         t->done = a->state == GUEST_NONE || a->state == GUEST_REFUSED || a->state == GUEST_FAILED;
         break;
+    case JOB_MOVING: provision_start_answered(now, t, a->state); break;
     default: provision_order_answered(m, now, j, t, a); break;
     }
 }
@@ -551,6 +554,8 @@ void provision_job_tick(struct provision *m, vi_time now)
             provision_reserve_tick(m, now, j);
         else if (j->phase == JOB_LOOKING || j->phase == JOB_SETTING)
             provision_order_tick(m, now, j);
+        else if (j->phase == JOB_MOVING)
+            provision_start_tick(m, now, j);
         else
             tick(m, now, j);
     }
@@ -567,6 +572,7 @@ static const char *phase_word(const struct provision_job *j)
     case JOB_RUNNING: return "starting";
     case JOB_DROPPING: return "dropping";
     case JOB_LOOKING: return "looking";
+    case JOB_MOVING: return j->start.stage == START_MIGRATING ? "moving" : "placing";
     case JOB_SETTING: return "working";
     case JOB_OVER: break;
     }
@@ -597,6 +603,8 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
     out->until_s = j->phase == JOB_WAITING ? j->turn.verdict.is.until_s : 0;
     out->err = j->err;
     out->part = j->least > 0;
+    out->is_own_fault = j->is_own_fault || j->err == VI_ECANCELED;
+    out->has_list = provision_has_list(&j->nodes);
     out->template = spec_holds(j) ? &j->spec : NULL;
     for (unsigned i = 0; !j->force && i <= PROVISION_GUESTS; i++)
         out->surplus[i] = !vi_id_is_zero(&j->surplus[i]);
@@ -614,10 +622,11 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
         v->head = t->head;
         v->placed = t->placed;
         v->differs = t->differs;
-        v->done = t->done || (out->over && !out->err);
+        v->failed = t->has_failed;
+        v->done = (t->done && !t->has_failed) || (out->over && !out->err);
         v->uuid = t->uuid;
         v->host = t->host;
-        v->state = !t->placed ? "to be placed"
+        v->state = !t->placed ? (t->has_failed ? "missing" : "to be placed")
                    : t->state == GUEST_NONE && j->phase == JOB_PLACING
                        ? "to be asked"
                        : provision_state_word(t->state);
@@ -650,7 +659,7 @@ int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id)
     static const char why[] = "an operator has cancelled it";
     struct provision_job *j = job_of(m, id);
 
-    if (j && j->phase == JOB_WAITING)
+    if (j && (j->phase == JOB_WAITING || j->phase == JOB_MOVING))
         provision_job_over(m, j, VI_ECANCELED, why);
     else if (j && j->kind == PROVISION_MAKE &&
              (j->phase == JOB_PLACING || j->phase == JOB_MAKING || j->away.retries))

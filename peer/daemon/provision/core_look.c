@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/text.h"
 
 #define UNMADE_MOST (2 * VI_MIN) /* for a guest that Violin hasn't made to end */
@@ -18,6 +18,7 @@ static void look_again(vi_time now, struct provision_job *j)
 {
     memset(j->item, 0, sizeof j->item);
     memset(j->host, 0, sizeof j->host);
+    memset(j->census.taken, 0, sizeof j->census.taken);
     j->n = j->n_hosts = 0;
     j->search = (struct provision_search_state){.again = j->search.again};
     j->since = now;
@@ -28,6 +29,7 @@ void provision_order_look(vi_time now, struct provision_job *j)
     look_again(now, j);
     j->search.again = j->began = now;
     j->phase = JOB_LOOKING;
+    j->is_own_fault = false;
 }
 
 static struct provision_item *item_of(struct provision_job *j, const struct vi_id *uuid)
@@ -38,14 +40,33 @@ static struct provision_item *item_of(struct provision_job *j, const struct vi_i
     return NULL;
 }
 
-static void plan_start(struct provision_item *t, const struct guest_start *start)
+static void plan_start(struct provision_job *j, struct provision_item *t,
+                       const struct provision_listed *l)
 {
-    t->start = *start;
+    vi_time waited = j->turn.tries ? j->began - j->turn.since : 0;
+
+    j->start.was_stopped |= l->stopped_ms && l->stopped_ms * VI_MSEC < waited;
+    t->start = l->start;
+    t->vcpus = l->traits.vcpus;
+    t->mib = l->traits.mib;
+    t->may_leave = l->may_leave;
+    t->disk_mib = l->disk_mib;
     if (t->state == GUEST_RUNNING) {
         t->start.delay_s = 0;
-    } else if (start->autostart == AUTOSTART_NO) {
+    } else if (l->start.autostart == AUTOSTART_NO && !provision_has_list(&j->nodes)) {
         t->done = true;
         provision_say(t->why, "its autostart is off: `violin guest start` starts it");
+    }
+}
+
+/* The nodes of a start join those that run. */
+static void note_if_it_runs(struct provision_job *j, const struct vi_id *host,
+                            const struct provision_listed *l)
+{
+    if (l->number && (l->state == GUEST_RUNNING || l->state == GUEST_STARTING)) {
+        j->census.taken[l->number] = true;
+        j->census.by[l->number].uuid = l->uuid;
+        j->census.by[l->number].host = *host;
     }
 }
 
@@ -54,7 +75,10 @@ static void take(struct provision_job *j, const struct vi_id *host,
 {
     struct provision_item *t = item_of(j, &l->uuid);
     bool is_news = t ? t->state == GUEST_UNKNOWN : j->n <= PROVISION_GUESTS;
-    if (l->number < j->least || !is_news)
+
+    if (j->kind == PROVISION_START)
+        note_if_it_runs(j, host, l);
+    if (l->number < j->least || !is_news || !provision_is_meant(&j->nodes, l->number))
         return;
     if (!vi_id_is_zero(&j->confirmed) && !vi_id_equal(&l->uuid, &j->surplus[l->number]))
         return; /* nobody was asked about it */
@@ -71,7 +95,7 @@ static void take(struct provision_job *j, const struct vi_id *host,
     t->differs = j->fresh ? provision_differences(j, l) : 0;
     t->again = now;
     if (j->kind == PROVISION_START)
-        plan_start(t, &l->start);
+        plan_start(j, t, l);
     else if (j->kind == PROVISION_STOP)
         t->start.order = l->start.order;
 }
@@ -117,8 +141,8 @@ static void look(struct provision *m, vi_time now, struct provision_job *j,
                                    .job = j->id,
                                    .env = j->env,
                                    .number = h->after ? h->after : j->least,
-                                   .committed =
-                                       j->fresh || (j->kind == PROVISION_REMOVE && j->force),
+                                   .committed = j->fresh || j->kind == PROVISION_START ||
+                                                (j->kind == PROVISION_REMOVE && j->force),
                                    .want = purpose_of_list(j)};
     struct provision_answer a;
     if (vi_id_equal(&h->h.id, &m->cfg.self)) {
@@ -258,11 +282,42 @@ static bool lacks_right(const struct provision *m, const struct provision_job *j
     return false;
 }
 
+/* The job goes on with the others, and fails then. Hosts that are away only matter to it if a named
+ * node is missing. */
+static void add_missing(struct provision_job *j)
+{
+    struct provision_nodes missing = j->nodes;
+    char name[HV_NAME_MAX], names[PROVISION_WHY / 2] = "";
+
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++)
+        missing.is_named[t->number] = false;
+    for (unsigned i = 0; i <= PROVISION_GUESTS && j->n <= PROVISION_GUESTS; i++) {
+        if (!missing.is_named[i])
+            continue;
+
+        struct provision_item *t = &j->item[j->n++];
+        *t = (struct provision_item){.number = i, .head = !i, .done = true, .has_failed = true};
+        provision_say(t->why, j->err ? "no host that answers has it" : "there is no such node");
+        provision_node_name(j, i, name);
+        vi_text_item(names, sizeof names, ", ", "%s", name);
+    }
+
+    j->is_own_fault = names[0] && !j->err;
+    if (j->is_own_fault)
+        j->err = vi_fail(VI_ENOTFOUND, j->why, sizeof j->why, "%s has no node %s", j->name, names);
+    else if (!names[0])
+        j->err = 0;
+}
+
 static void all_listed(struct provision *m, vi_time now, struct provision_job *j)
 {
     char why[PROVISION_WHY];
 
-    if (lacks_right(m, j, why))
+    bool is_refused = lacks_right(m, j, why);
+    if (provision_has_list(&j->nodes) && !awaits_arrival(now, j))
+        add_missing(j);
+
+    if (is_refused)
         provision_job_over(m, j, VI_EAUTH, why);
     else if (awaits_arrival(now, j))
         look_again(now, j);
@@ -284,7 +339,7 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
         provision_job_over(
             m, j, VI_ENOTFOUND,
             "Violin has made no guest of it as a node; for others, use `violin guest` or `xl`");
-    else if (!provision_awaits_turn(m, now, j)) {
+    else if (j->kind != PROVISION_START || provision_may_start(m, now, j)) {
         if (!j->err)
             j->why[0] = 0;
         j->phase = JOB_SETTING;

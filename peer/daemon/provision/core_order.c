@@ -2,6 +2,7 @@
  *
  *   LOOKING  The job finds the nodes: core_look.c.
  *   WAITING  A START of an environment with a `run-time` waits for its turn: place/core_turn.c.
+ *   MOVING   A START lets its nodes migrate to better hosts, and looks again: place/core_start.c.
  *   SETTING  Each guest's host is told what is wanted, until it is so. Guests with a start order
  *            start first, then the head, and then the others. They stop in the reverse order.
  *
@@ -9,6 +10,7 @@
  * lists a recovered guest until somebody has chosen, so the job then deals with the originals. */
 #include "peer/daemon/provision/core_internal.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -20,45 +22,92 @@
 #define CONFIRM_MOST (20 * VI_SEC)  /* for a standby to learn of a stop */
 #define START_MOST   (180 * VI_SEC) /* that guests may take to start */
 
+bool provision_has_list(const struct provision_nodes *nodes)
+{
+    return !sodium_is_zero(nodes->is_named, sizeof nodes->is_named);
+}
+
+bool provision_is_meant(const struct provision_nodes *nodes, unsigned number)
+{
+    return nodes->is_named[number] || !provision_has_list(nodes);
+}
+
+bool provision_goes_beside(const struct provision_job *j, enum provision_kind kind,
+                           const struct provision_nodes *nodes)
+{
+    bool apart = provision_has_list(&j->nodes) && provision_has_list(nodes) &&
+                 (kind == PROVISION_START || kind == PROVISION_STOP);
+
+    for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
+        apart &= !(j->nodes.is_named[i] && nodes->is_named[i]);
+    return apart;
+}
+
+static bool has_started_nothing(const struct provision_job *j)
+{
+    return j->phase == JOB_WAITING || j->phase == JOB_MOVING;
+}
+
 /* A REMOVE ends a MAKE of the same environment: one that isn't committed is dropped, and one that
  * is committed stops waiting for its hosts. It also ends a job that waits. Returns false for
  * others. */
 static bool gives_way(struct provision *m, vi_time now, struct provision_job *j)
 {
-    if (j->kind != PROVISION_MAKE && j->phase != JOB_WAITING)
-        return false;
-    if (j->phase == JOB_RUNNING || j->phase == JOB_WAITING) {
+    if (j->phase == JOB_RUNNING || has_started_nothing(j))
         provision_job_over(m, j, VI_ECANCELED, "the environment is being removed");
-        return true;
-    }
-    provision_job_call_off(j, now, "the environment is being removed");
+    else if (j->kind == PROVISION_MAKE)
+        provision_job_call_off(j, now, "the environment is being removed");
+    else
+        return false;
     return true;
 }
 
-/* A forced stop ends a start and a plain stop of the same environment. Returns since when its
- * guests have been asked to power off, or 0. */
-static vi_time make_way_for_force(struct provision *m, const struct vi_id *env)
+/* A stop ends a start that waits. A forced one ends any start and a plain stop, and notes since
+ * when that has asked its guests to power off. */
+static bool gives_way_to_stop(struct provision *m, struct provision_job *j, bool force,
+                              vi_time *asked_since)
 {
-    vi_time asked_since = 0;
+    bool is_plain_stop = j->kind == PROVISION_STOP && !j->force;
 
-    for (struct provision_job *j = m->jobs; j; j = j->next) {
-        bool is_in_the_way = j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env);
-        bool is_plain_stop = j->kind == PROVISION_STOP && !j->force;
-        if (!is_in_the_way || !(is_plain_stop || j->kind == PROVISION_START))
-            continue;
-
-        if (is_plain_stop && j->phase == JOB_SETTING)
-            asked_since = j->wave_since;
+    if (force && is_plain_stop && j->phase == JOB_SETTING)
+        *asked_since = j->wave_since;
+    if (j->kind == PROVISION_START && has_started_nothing(j))
+        provision_job_over(m, j, VI_ECANCELED, "it was stopped while it waited for its turn");
+    else if (force && (is_plain_stop || j->kind == PROVISION_START))
         provision_job_over(m, j, VI_ECANCELED, "a stop with `--force` has taken over");
-    }
-    return asked_since;
+    return j->phase == JOB_OVER;
 }
 
-static void end_waiting_start(struct provision *m, const struct vi_id *env)
+/* Returns the new job, or NULL with *err and why. */
+static struct provision_job *begin(struct provision *m, vi_time now, const struct vi_id *id,
+                                   const struct vi_id *env, const char *env_name,
+                                   enum provision_kind kind, bool force,
+                                   const struct provision_nodes *nodes, char *why, size_t cap,
+                                   int *err)
 {
-    for (struct provision_job *j = m->jobs; j; j = j->next)
-        if (j->kind == PROVISION_START && j->phase == JOB_WAITING && vi_id_equal(&j->env, env))
-            provision_job_over(m, j, VI_ECANCELED, "it was stopped while it waited for its turn");
+    struct provision_job *j;
+    vi_time asked_since = 0;
+    bool way = true; /* no job stands in the way */
+
+    m->due = now;
+    for (j = m->jobs; j; j = j->next)
+        if (j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env))
+            way &= provision_goes_beside(j, kind, nodes) ||
+                   (kind == PROVISION_REMOVE && gives_way(m, now, j)) ||
+                   (kind == PROVISION_STOP && gives_way_to_stop(m, j, force, &asked_since));
+    if (!(j = provision_job_place(m, env, way, why, cap, err)))
+        return NULL;
+
+    j->used = true;
+    j->kind = kind;
+    j->id = *id;
+    j->env = *env;
+    snprintf(j->name, sizeof j->name, "%s", env_name);
+    j->force = force;
+    j->nodes = *nodes;
+    j->asked_since = asked_since;
+    provision_order_look(now, j);
+    return j;
 }
 
 int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
@@ -66,33 +115,27 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
                     bool force, unsigned least, const struct provision_spec *spec, char *why,
                     size_t cap)
 {
-    struct provision_job *j;
-    bool way = kind == PROVISION_REMOVE; /* no job stands in the way */
+    const struct provision_nodes all = {0};
     int err;
-    m->due = now;
-    for (j = m->jobs; j && kind == PROVISION_REMOVE; j = j->next)
-        if (j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env))
-            way &= gives_way(m, now, j);
-    if (kind == PROVISION_STOP)
-        end_waiting_start(m, env);
-
-    vi_time asked_since = kind == PROVISION_STOP && force ? make_way_for_force(m, env) : 0;
-    if (!(j = provision_job_place(m, env, way, why, cap, &err)))
+    struct provision_job *j = begin(m, now, id, env, env_name, kind, force, &all, why, cap, &err);
+    if (!j)
         return err;
-    j->used = true;
-    j->kind = kind;
-    j->id = *id;
-    j->env = *env;
-    snprintf(j->name, sizeof j->name, "%s", env_name);
-    j->force = force;
+
     j->ignores_absent = kind == PROVISION_LOOK; /* whoever shows its result names them */
     if (spec)
         j->spec = *spec;
     j->fresh = kind == PROVISION_LOOK && spec;
     j->least = least;
-    j->asked_since = asked_since;
-    provision_order_look(now, j);
     return 0;
+}
+
+int provision_order_nodes(struct provision *m, vi_time now, const struct vi_id *id,
+                          const struct vi_id *env, const char *env_name, enum provision_kind kind,
+                          bool force, const struct provision_nodes *nodes, char *why, size_t cap)
+{
+    int err;
+
+    return begin(m, now, id, env, env_name, kind, force, nodes, why, cap, &err) ? 0 : err;
 }
 
 void provision_order_ignore_absent(struct provision *m, const struct vi_id *id)
@@ -216,7 +259,7 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
     if (a->state == GUEST_REFUSED) {
         j->err = VI_EREFUSED;
         provision_say(j->why, a->why);
-        t->done = true;
+        t->done = t->has_failed = true;
     }
     if ((a->state == GUEST_NONE && !t->done) || a->state == GUEST_UNKNOWN)
         t->left_at = now;
@@ -239,7 +282,7 @@ static void lose(struct provision_job *j, struct provision_item *t, const char *
     snprintf(t->why, sizeof t->why, "it %s", how);
     snprintf(j->why, sizeof j->why, "%.63s %s", name, how);
     j->err = VI_EAGAIN;
-    t->done = true;
+    t->done = t->has_failed = true;
 }
 
 static void follow_departed(vi_time now, struct provision_job *j, const struct provision_survey *s)
@@ -308,6 +351,9 @@ static void too_late(struct provision *m, vi_time now, struct provision_job *j,
         j->wave_since = now;
         return;
     }
+
+    for (struct provision_item *late = j->item; late < j->item + j->n; late++)
+        late->has_failed |= !late->done;
     provision_node_name(j, t->number, name);
     snprintf(why, sizeof why, "%.63s is %s%s%.100s%s", name, provision_state_word(t->state),
              t->why[0] ? ": " : "", t->why,

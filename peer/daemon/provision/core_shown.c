@@ -73,8 +73,8 @@ static enum provision_state state_of(const struct provision *m, const struct wri
     return g->kept ? provision_kept_state(m, g->kept) : provision_making_state(g->making);
 }
 
-static struct provision_listed listed(const struct provision *m, const struct written *g,
-                                      const struct provision_question *q)
+static struct provision_listed listed(const struct provision *m, vi_time now,
+                                      const struct written *g, const struct provision_question *q)
 {
     struct provision_listed l = {g->is->uuid, g->is->number, g->is->head, .state = state_of(m, g)};
     struct hv_description d;
@@ -86,6 +86,13 @@ static struct provision_listed listed(const struct provision *m, const struct wr
         l.start = g->kept->settings.start;
     if (q->committed)
         l.traits = provision_traits_of(&d);
+    if (!q->committed || q->want != WANT_RUN || !g->kept)
+        return l;
+
+    vi_time stopped_ms = (now - g->kept->stop_ordered_at) / VI_MSEC + 1;
+    l.stopped_ms = g->kept->stop_ordered_at && stopped_ms < UINT32_MAX ? (uint32_t)stopped_ms : 0;
+    if (l.state == GUEST_STOPPED && m->cfg.hooks.may_leave)
+        l.may_leave = m->cfg.hooks.may_leave(m->cfg.hooks.arg, &l.uuid, &l.disk_mib);
     return l;
 }
 
@@ -202,7 +209,7 @@ static void add_fact(const struct provision_question *q, struct provision_answer
         a->state = fact;
 }
 
-void provision_list(const struct provision *m, const struct vi_id *from,
+void provision_list(const struct provision *m, vi_time now, const struct vi_id *from,
                     const struct provision_question *q, struct provision_answer *a)
 {
     struct written g;
@@ -218,7 +225,9 @@ void provision_list(const struct provision *m, const struct vi_id *from,
         return;
     }
 
-    unsigned most = q->committed ? PROVISION_COMPARED : PROVISION_LISTED;
+    unsigned most = !q->committed         ? PROVISION_LISTED
+                    : q->want == WANT_RUN ? PROVISION_MEASURED
+                                          : PROVISION_COMPARED;
     name_unmade(m, from, q, a->why);
     if (!q->number && provision_withholds(m, from, q, NULL)) /* they needn't be nodes */
         add_fact(q, a, LIST_WITHHOLDS);
@@ -232,7 +241,7 @@ void provision_list(const struct provision *m, const struct vi_id *from,
         a->more = a->n == most;
         if (a->more)
             return;
-        a->listed[a->n++] = listed(m, &g, q);
+        a->listed[a->n++] = listed(m, now, &g, q);
         if (h->has_snapshots && h->has_snapshots(h->arg, &g.is->uuid))
             add_fact(q, a, LIST_HAS_SNAPSHOTS);
     }

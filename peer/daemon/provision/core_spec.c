@@ -83,6 +83,9 @@ int provision_spec_check(const struct provision_spec *s, char *why, size_t cap)
         bad = "vcpus must be from 1 to 128";
     else if (s->kb < MEMORY_MIN || s->kb > s->max_kb || s->max_kb > MEMORY_MAX)
         bad = "memory must be from 16 MiB to max-memory, and max-memory at most 4 TiB";
+    else if (s->head_vcpus > s->vcpus || s->head_kb > s->kb ||
+             (s->head_kb && s->head_kb < MEMORY_MIN))
+        bad = "head-vcpus and head-memory can be at most those of a node, and at least 16 MiB";
     else if (s->weight < 1 || s->weight > 65535)
         bad = "weight must be from 1 to 65535";
     else if (s->n_disks > GUEST_DISKS)
@@ -238,6 +241,12 @@ static int describe(const struct provision_spec *s, const struct vi_id *job,
     d->vcpus = s->vcpus;
     d->target_kb = s->kb;
     d->max_kb = s->max_kb;
+    if (number == 0 && s->head_vcpus)
+        d->vcpus = s->head_vcpus;
+    if (number == 0 && s->head_kb) {
+        d->target_kb = s->head_kb;
+        d->max_kb = s->head_kb / 1024 * s->max_kb / s->kb * 1024;
+    }
     d->weight = s->weight;
     d->has_kernel = !s->no_kernel;
     memcpy(d->kernel, s->kernel, HV_HASH_SIZE);

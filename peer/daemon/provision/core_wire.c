@@ -21,7 +21,7 @@ struct stored_job {
 static const struct codec question_codec = CODEC(provision_question, PROVISION_QUESTION_MAX,
     F_TUPLE(
         F_CONST(KIND_QUESTION),
-        F_RANGE(provision_question, ask, 1, PROVISION_ASK_INVITE),
+        F_RANGE(provision_question, ask, 1, PROVISION_ASK_SEND),
         F_BYTES(provision_question, job),
         F_BYTES(provision_question, guest),
         F_BYTES(provision_question, env),
@@ -31,7 +31,8 @@ static const struct codec question_codec = CODEC(provision_question, PROVISION_Q
         F_UINT(provision_question, want, WANT_REMOVE),
         F_VIEW(provision_question, description, len, PROVISION_DESCRIPTION),
         F_OPTIONAL(F_CUSTOM(provision_question, disks, guest_disks_write, guest_disks_read),
-            F_OPTIONAL(F_BOOL(provision_question, cloud)))));
+            F_OPTIONAL(F_BOOL(provision_question, cloud),
+                F_OPTIONAL(F_BYTES(provision_question, to))))));
 
 static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWER_MAX, F_TUPLE(
     F_CONST(KIND_ANSWER),
@@ -56,7 +57,11 @@ static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWE
             F_OPTIONAL(
                 F_UINT(provision_answer, listed[0].start.autostart, AUTOSTART_NO),
                 F_UINT(provision_answer, listed[0].start.order, GUEST_ORDER_MAX),
-                F_UINT(provision_answer, listed[0].start.delay_s, GUEST_DELAY_MAX))))),
+                F_UINT(provision_answer, listed[0].start.delay_s, GUEST_DELAY_MAX),
+                F_OPTIONAL(
+                    F_BOOL(provision_answer, listed[0].may_leave),
+                    F_ANY(provision_answer, listed[0].disk_mib),
+                    F_ANY(provision_answer, listed[0].stopped_ms)))))),
     F_OPTIONAL(F_CLAMPED(provision_answer, hosts, PROVISION_HOSTS))));
 
 static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_TUPLE(
@@ -93,7 +98,9 @@ static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_
         F_BOOL(stored_job, is.spec.uefi),
         F_BOOL(stored_job, is.spec.cloud),
         F_BOOL(stored_job, is.spec.disc),
-        F_OPTIONAL(F_BOOL(stored_job, is.spec.cluster))))));
+        F_OPTIONAL(F_BOOL(stored_job, is.spec.cluster),
+            F_OPTIONAL(F_ANY(stored_job, is.spec.head_vcpus),
+                F_ANY(stored_job, is.spec.head_kb)))))));
 
 static const struct codec spec_codec = CODEC(provision_spec, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(1),
@@ -121,7 +128,8 @@ static const struct codec spec_codec = CODEC(provision_spec, CODEC_UNBOUNDED, F_
     F_UINT(provision_spec, on_poweroff, HV_ACT_PRESERVE),
     F_UINT(provision_spec, on_reboot, HV_ACT_PRESERVE),
     F_UINT(provision_spec, on_crash, HV_ACT_PRESERVE),
-    F_ANY(provision_spec, source)));
+    F_ANY(provision_spec, source),
+    F_OPTIONAL(F_ANY(provision_spec, head_vcpus), F_ANY(provision_spec, head_kb))));
 
 static const struct codec waiting_codec = CODEC(provision_job, PROVISION_RECORD_MAX, F_TUPLE(
     F_CONST(KIND_WAITING),
@@ -142,6 +150,13 @@ static const struct codec waiting_codec = CODEC(provision_job, PROVISION_RECORD_
             F_NIL_IF_ZERO(provision_job, item[0].host, F_BYTES(provision_job, item[0].host))))),
     F_WHEN(provision_job, kind, IS(PROVISION_START),
         F_BOOL(provision_job, ignores_absent),
+        F_BYTES(provision_job, nodes.is_named),
+        F_ANY(provision_job, start.vcpus),
+        F_UINT(provision_job, turn.request.nodes, TURN_NODES),
+        F_UINT(provision_job, turn.request.vcpus, TURN_VCPUS),
+        F_ANY(provision_job, turn.request.kb),
+        F_ANY(provision_job, turn.request.disk_kb),
+        F_BOOL(provision_job, turn.request.stays),
         F_TEXT(provision_job, turn.nodes_in),
         F_LIST(provision_job, turn.request.at.on, turn.request.at.n, F_TUPLE(
             F_BYTES(provision_job, turn.request.at.on[0].host),

@@ -63,6 +63,7 @@ struct provision_daemon {
     vi_time next_sweep;
     provision_surveyor *survey;
     provision_standbys *say_orphaned_node;
+    provision_sender *send;
 };
 
 /* provision.c */
@@ -78,14 +79,20 @@ unsigned provision_domains(void *daemon, const struct vi_id *env,
                            struct provision_domain out[PROVISION_DOMAINS]);
 bool provision_domain_of(void *daemon, const struct vi_id *host, char domain[PROVISION_DOMAIN]);
 
-/* place/turn.c: its hooks `is_job`, `wish`, `verdict` and `wall` */
+/* place/turn.c: its hooks from `is_job` to `send` */
 bool provision_is_job(void *daemon, const struct vi_id *env);
 void provision_wish(void *daemon, const struct vi_id *env, const struct turn_request *r,
                     const char *domain);
 void provision_verdict(void *daemon, const struct vi_id *env, struct provision_verdict *out);
 vi_time provision_wall(void *daemon);
+void provision_terms(void *daemon, const struct vi_id *env, struct provision_terms *out);
+bool provision_may_leave(void *daemon, const struct vi_id *guest, uint32_t *disk_mib);
+int provision_send(void *daemon, const struct vi_id *env, const struct vi_id *guest,
+                   const struct vi_id *to, char why[PROVISION_WHY]);
 
 /* visitors.c */
+/* For a while, if guests of it may come here. e may be NULL. */
+void provision_take_part(struct daemon *d, struct env *e);
 /* Is it an invitation, which a member passes on? Then this host follows it. */
 bool provision_takes_invitation(struct daemon *d, const uint8_t *body, size_t len);
 /* May that host's domain make guests here, of an environment in which this host takes part? */

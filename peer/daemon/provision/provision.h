@@ -21,6 +21,10 @@ struct provision *provision_core(const struct daemon *d);
  * surveys, which stands above this folder. */
 typedef bool provision_surveyor(struct daemon *d, const struct vi_id *env, uint64_t token);
 void provision_use_surveyor(struct daemon *d, provision_surveyor *survey);
+/* As policy_off_send(), which stands above this folder, too. */
+typedef int provision_sender(struct daemon *d, const struct vi_id *guest, const struct vi_id *to,
+                             char *why, size_t cap);
+void provision_use_sender(struct daemon *d, provision_sender *send);
 /* Can this host, as a standby, still start a node of a revoked host? Then why says so. No survey
  * finds such a node, and it must not be made again. */
 typedef bool provision_standbys(struct daemon *d, const struct vi_id *env, char *why, size_t cap);

@@ -168,6 +168,8 @@ static bool read_sizes(struct rpc_call *call, struct provision_spec *s)
     s->usual_max = !most;
     s->vcpus = (uint32_t)rpc_number_or(call, "vcpus", 1);
     s->weight = (uint32_t)weight;
+    s->head_vcpus = (uint32_t)rpc_number(call, "head_vcpus");
+    s->head_kb = rpc_number(call, "head_mib") * 1024;
     return true;
 }
 

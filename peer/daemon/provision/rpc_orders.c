@@ -4,12 +4,16 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/fields.h"
+#include "peer/common/config/node_list.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/named.h"
 #include "peer/daemon/federation/abroad.h"
 
+/* nodes: NULL for a REMOVE. */
 static void order(struct daemon *d, struct rpc_call *call, const char *name,
-                  enum provision_kind kind, bool force, unsigned least)
+                  enum provision_kind kind, bool force, unsigned least,
+                  const struct provision_nodes *nodes)
 {
     const struct env *e = envs_by_name(d, name);
     char why[PROVISION_WHY] = "", absent[PROVISION_WHY];
@@ -38,32 +42,61 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
     }
 
     vi_rng_id(&d->rng, &job);
-    err = provision_order(d->provision->core, daemon_now(), &job, &e->def.id, e->def.name, kind,
-                          force, least, NULL, why, sizeof why);
+    if (nodes)
+        err = provision_order_nodes(d->provision->core, daemon_now(), &job, &e->def.id, e->def.name,
+                                    kind, force, nodes, why, sizeof why);
+    else
+        err = provision_order(d->provision->core, daemon_now(), &job, &e->def.id, e->def.name, kind,
+                              force, least, NULL, why, sizeof why);
     if (!err && has_absent && kind == PROVISION_START && e->protection.on)
         provision_order_ignore_absent(d->provision->core, &job);
     if (!rpc_failed(call, err, why))
         provision_answer_job(call, &job, NULL);
 }
 
-static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
+static bool read_nodes(struct rpc_call *call, const struct env *e, struct provision_nodes *out)
 {
-    order(d, call, rpc_text(call, "name"), kind, rpc_flag(call, "force"), 0);
+    const char *text = rpc_text(call, "nodes");
+    char names[PROVISION_GUESTS + 1][NODE_LIST_NAME];
+    if (!vi_has_field(rpc_params(call), "nodes"))
+        return true;
+
+    int n = node_list_expand(text, names, PROVISION_GUESTS + 1);
+    if (n <= 0)
+        return rpc_refuse(call, VI_EINVAL, "`%.80s` is not a list of nodes, such as %s-[1-4,7]",
+                          text, e->def.name);
+
+    for (int i = 0; i < n; i++) {
+        int number = node_list_number(e->def.name, names[i]);
+        if (number < 0 || number > PROVISION_GUESTS)
+            return rpc_refuse(call, VI_EINVAL,
+                              "`%s` is not a node of %s: give its number, or use `violin guest`",
+                              names[i], e->def.name);
+        out->is_named[number] = true;
+    }
+    return true;
+}
+
+static void start_or_stop(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
+{
+    struct env *e = envs_named(d, call);
+    uint64_t run_time_s = rpc_number_or(call, "run_time_s", ENV_RUN_TIME_STAYS);
+    struct provision_nodes nodes = {0};
+    char why[300] = "";
+
+    if (e && read_nodes(call, e, &nodes) &&
+        !rpc_failed(call, envs_set_run_time(d, e, run_time_s, why, sizeof why), why))
+        order(d, call, rpc_text(call, "name"), kind, rpc_flag(call, "force"), 0, &nodes);
 }
 
 void provision_do_env_start(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t run_time_s = rpc_number_or(call, "run_time_s", ENV_RUN_TIME_STAYS);
-    struct env *e = envs_named(d, call);
-    char why[300] = "";
-
-    if (e && !rpc_failed(call, envs_set_run_time(d, e, run_time_s, why, sizeof why), why))
-        by_name(d, call, PROVISION_START);
+    start_or_stop(d, call, PROVISION_START);
 }
 
 void provision_do_env_stop(struct daemon *d, struct rpc_call *call)
 {
-    by_name(d, call, PROVISION_STOP);
+    start_or_stop(d, call, PROVISION_STOP);
 }
 
 void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
@@ -82,10 +115,10 @@ void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
                   "raise `guests`, or use `--force` to delete them with their disks",
                   name, owner);
     else
-        order(d, call, name, PROVISION_REMOVE, force, (unsigned)least);
+        order(d, call, name, PROVISION_REMOVE, force, (unsigned)least, NULL);
 }
 
 void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force)
 {
-    order(d, call, name, PROVISION_REMOVE, force, 0);
+    order(d, call, name, PROVISION_REMOVE, force, 0, NULL);
 }

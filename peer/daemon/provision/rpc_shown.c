@@ -39,6 +39,7 @@ static void write_item(struct daemon *d, struct vi_writer *w, const struct provi
     put_bool(w, "head", i->head);
     put_text(w, "state", i->state);
     put_bool(w, "done", i->done);
+    put_flag(w, "failed", i->failed);
     put_bool(w, "differs", i->differs);
     if (i->differs)
         write_differences(w, i->differs);
@@ -64,8 +65,8 @@ static unsigned elsewhere(struct daemon *d, const struct provision_job_view *v, 
     struct switch_place p, before;
     unsigned pos = 0, n = 0, k;
     *where = "";
-    while (v->err && !v->part && v->kind != PROVISION_LOOK && v->kind != PROVISION_MAKE &&
-           switch_place_next(d->vswitch, &v->env, &pos, &p)) {
+    while (v->err && !v->part && !v->has_list && v->kind != PROVISION_LOOK &&
+           v->kind != PROVISION_MAKE && switch_place_next(d->vswitch, &v->env, &pos, &p)) {
         if (p.learned || vi_id_is_zero(&p.guest) || vi_id_equal(&p.peer, &d->me.id) ||
             net_is_listed(d, &p.peer) || has_item(v, &p.guest))
             continue;
@@ -111,17 +112,18 @@ static void write_unsure(struct daemon *d, struct vi_writer *w, const struct pro
 const char *provision_note(const struct provision_job_view *v, char out[PROVISION_NOTE])
 {
     const struct provision_site *s = &v->site;
+    const char *made = v->kind == PROVISION_START ? "started" : "made";
     bool is_made = v->over && !v->err;
 
     out[0] = '\0';
     if (is_made && s->kind == SITE_ROOMIER)
         vi_text_add(out, PROVISION_NOTE,
-                    "the nodes of %s are made in %s, since its home lacks the capacity",
-                    v->env_name, s->domain);
-    else if (is_made && s->kind == SITE_JOINED)
+                    "the nodes of %s are %s in %s, since its home lacks the capacity", v->env_name,
+                    made, s->domain);
+    else if (is_made && s->kind == SITE_JOINED && v->kind != PROVISION_START)
         vi_text_add(out, PROVISION_NOTE, "the new nodes of %s are made in %s, where the others are",
                     v->env_name, s->domain);
-    else if (is_made && s->refuser[0])
+    else if (is_made && s->refuser[0] && v->kind != PROVISION_START)
         vi_text_add(out, PROVISION_NOTE, "the new nodes of %s are made at home", v->env_name);
     else if (is_made && s->kind == SITE_CROWDED)
         vi_text_add(
@@ -153,6 +155,8 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     put_bool(w, "over", v->over && !waits);
     put_bool(w, "failed", v->over && !waits && failed);
     put_text(w, "why", v->err || !c ? v->why : c->why);
+    if (v->is_own_fault)
+        put_text(w, "refusal", v->why);
     if (v->until_s)
         put_uint(w, "until_s", v->until_s);
     put_uint(w, "done", v->done);

@@ -10,6 +10,7 @@
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/envmove/quota.h"
+#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/provision/core_internal.h"
@@ -36,9 +37,9 @@ bool provision_expects(struct daemon *d, const struct vi_id *host)
     return false;
 }
 
-static void take_part(struct daemon *d, struct env *e)
+void provision_take_part(struct daemon *d, struct env *e)
 {
-    if (!may_get_guests(d, e) || host_witness_only(d))
+    if (!(may_get_guests(d, e) || abroad_is_ours(d, e)) || host_witness_only(d))
         return;
 
     e->invited_until = daemon_now() + INVITED_FOR;
@@ -51,7 +52,7 @@ bool provision_takes_invitation(struct daemon *d, const uint8_t *body, size_t le
     if (provision_question_decode(&q, body, len) || q.ask != PROVISION_ASK_INVITE)
         return false;
 
-    take_part(d, envs_by_id(d, &q.env));
+    provision_take_part(d, envs_by_id(d, &q.env));
     return true;
 }
 
@@ -66,7 +67,7 @@ static void pass_on(struct daemon *d, const struct provision_host *hosts, unsign
     d->provision->invites_from = daemon_now() + INVITE_GAP;
     for (const struct provision_host *h = hosts; h < hosts + n; h++)
         if (vi_id_equal(&h->id, &d->me.id))
-            take_part(d, e);
+            provision_take_part(d, e);
         else
             calls_tell(d->calls, &h->id, CALL_ENVMAKE, bytes, (size_t)len);
 }
@@ -165,7 +166,7 @@ static int judge_lease(struct daemon *d, struct env *e, const struct provision_q
     if (!quotas_disks_fit(d, e->def.home, &q->guest, sectors, why, PROVISION_WHY))
         return VI_EFULL;
 
-    take_part(d, e);
+    provision_take_part(d, e);
     return quotas_may_make(d, &q->guest, e, &(struct env_ordered){1, node.vcpus, node.target_kb},
                            why, PROVISION_WHY);
 }
@@ -178,6 +179,8 @@ static const char *method_of(const struct provision_question *q)
         return "env.look";
     if (q->ask <= PROVISION_ASK_DROP || q->ask == PROVISION_ASK_INVITE)
         return "env.make";
+    if (q->ask == PROVISION_ASK_SEND)
+        return "env.start";
     if (q->ask != PROVISION_ASK_SET)
         return "";
 

@@ -14,7 +14,7 @@ struct queue {
 
 /* nodes.c */
 /* For turns_hooks.guests. */
-unsigned queue_list_guests(void *daemon, bool with_stopped, const struct turn_guest **out);
+unsigned queue_list_guests(void *daemon, const struct turn_guest **out);
 /* Does a guest of a job run here, or one that is still parked? */
 bool queue_has_job_guests(const struct daemon *d);
 void queue_park(struct daemon *d, const struct vi_id *guest, bool on);

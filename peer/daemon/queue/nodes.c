@@ -45,7 +45,7 @@ bool queue_has_job_guests(const struct daemon *d)
     return false;
 }
 
-static bool is_free_to_go(struct daemon *d, const struct found_guest *g)
+bool queue_is_free_to_go(struct daemon *d, const struct found_guest *g)
 {
     struct hv_disk disks[HV_DISKS_MAX];
 
@@ -71,40 +71,15 @@ static void describe_running(struct daemon *d, const struct found_guest *found,
     out->needs_cpu = guest_is_ending(&s) || host_has_job(d, &g->uuid, JOBS_ASKING_GUEST);
     out->is_movable = g->movable && s.view.running && !guest_is_ending(&s) &&
                       !handover_awaits_scan(d, g) && !envs_stands_too_long(d, g) &&
-                      is_free_to_go(d, found);
-}
-
-/* False: it is no node that a start would run. */
-static bool describe_stopped(struct daemon *d, const struct found_guest *g, struct turn_guest *out)
-{
-    struct hv_description desc;
-    struct hv_disk disks[HV_DISKS_MAX];
-    struct guest_status s = guest_status(d->keeper, &g->uuid);
-    if (!out->is_of_job || !g->kept || g->kept->is.origin != ORIGIN_MADE ||
-        !guest_described(&g->kept->is, &desc))
-        return false;
-
-    out->is_stopped = true;
-    out->vcpus = desc.vcpus;
-    out->kb = desc.target_kb;
-    out->is_movable =
-        guest_stays_off(&s) && !handover_off_obstacle(d, &g->kept->is) && is_free_to_go(d, g);
-    for (unsigned n = found_disks(g, disks), i = 0; i < n; i++) {
-        const struct disk_info *k =
-            disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &disks[i].id) : NULL;
-
-        out->disk_kb += k ? k->record.sectors / 2 : 0;
-    }
-    return true;
+                      queue_is_free_to_go(d, found);
 }
 
 /* A guest that migrates counts at its source until that has destroyed it, and so never nowhere. */
-static bool describe(struct daemon *d, const struct found_guest *g, bool with_stopped,
-                     struct turn_guest *out)
+static bool describe(struct daemon *d, const struct found_guest *g, struct turn_guest *out)
 {
     bool has_domain = g->listed && g->listed->state != HV_SHUTDOWN;
-    const struct env *e = has_domain || with_stopped ? envs_of_found(d, g) : NULL;
-    if (!e || (g->listed && g->listed->incoming))
+    const struct env *e = has_domain ? envs_of_found(d, g) : NULL;
+    if (!e || g->listed->incoming)
         return false;
 
     *out = (struct turn_guest){g->uuid, e->def.id, .is_of_job = is_of_job(d, e, &g->uuid)};
@@ -112,14 +87,11 @@ static bool describe(struct daemon *d, const struct found_guest *g, bool with_st
         out->is_head = is_head(d, &g->uuid);
         out->is_migrating = host_is_moving(d, &g->uuid);
     }
-    if (!has_domain)
-        return describe_stopped(d, g, out);
-
     describe_running(d, g, out);
     return true;
 }
 
-unsigned queue_list_guests(void *daemon, bool with_stopped, const struct turn_guest **out)
+unsigned queue_list_guests(void *daemon, const struct turn_guest **out)
 {
     struct daemon *d = daemon;
     struct turn_guest *all = d->queue->guest;
@@ -127,7 +99,7 @@ unsigned queue_list_guests(void *daemon, bool with_stopped, const struct turn_gu
     unsigned n = 0;
 
     for (unsigned pos = 0; n < HV_GUESTS_MAX && host_find_next(d, &pos, &g);)
-        n += describe(d, &g, with_stopped, &all[n]);
+        n += describe(d, &g, &all[n]);
     *out = all;
     return n;
 }
@@ -155,18 +127,10 @@ void queue_park(struct daemon *d, const struct vi_id *guest, bool on)
 
 int queue_migrate(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer)
 {
-    struct kept_guest *kept = keeper_find(d->keeper, guest);
     const struct handover_wish wish = {0};
     char why[HANDOVER_WHY] = "";
-    int err;
+    int err = handover_start(d, guest, peer, REASON, &wish, NULL, why, sizeof why);
 
-    if (host_guest(d, guest) || !kept) {
-        err = handover_start(d, guest, peer, REASON, &wish, NULL, why, sizeof why);
-    } else {
-        kept->watch.moves_off = true;
-        err =
-            handover_start_off(d, guest, peer, HANDOVER_STAYS_OFF, REASON, &wish, why, sizeof why);
-    }
     if (err)
         vi_log(VI_LOG_WARN, "queue", "a job's node can't migrate to %s: %s",
                net_member_name(d, peer), why[0] ? why : vi_strerror(err));

@@ -28,6 +28,8 @@ struct turn_here queue_here(const struct daemon *d, const struct vi_id *env);
 /* nodes.c */
 /* Does the queue choose this guest's host, so that the policy must leave it where it is? */
 bool queue_places(struct daemon *d, const struct hv_guest *g, const struct env *e);
+/* Does neither a pin, nor protection, a snapshot or other work keep the node on this host? */
+bool queue_is_free_to_go(struct daemon *d, const struct found_guest *g);
 
 /* rpc.c */
 /* For people, such as "other jobs have the CPUs". */

@@ -15,7 +15,8 @@ const char *queue_why(enum turn_why why)
         [TURN_WHY_TOO_MANY_CPUS] = "no allowed domain has so many CPUs for its nodes",
         [TURN_WHY_TOO_MUCH_MEMORY] = "no allowed domain has so much memory for its nodes",
         [TURN_WHY_TOO_MANY_HOSTS] =
-            "no allowed domain has so many hosts as its `spread` rule needs"};
+            "no allowed domain has so many hosts as its `spread` rule needs",
+        [TURN_WHY_CHANGED] = "other nodes of it have just started or stopped"};
 
     return texts[why];
 }

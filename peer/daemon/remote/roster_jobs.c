@@ -147,6 +147,21 @@ static void note_absent_node(const struct roster *r, const struct env *e,
              "%.32s is absent, and %.63s hasn't failed over: see `violin status`", name, node);
 }
 
+unsigned roster_granted_vcpus(const struct roster *r, const struct env *e)
+{
+    unsigned vcpus = 0;
+
+    for (unsigned i = 0; i < r->n_rows; i++) {
+        const struct roster_entry *g = &r->row[i].is;
+        bool is_listed_twice = i && vi_id_equal(&g->id, &r->row[i - 1].is.id); /* it migrates */
+        bool is_about_to_run = g->status == STATUS_STARTING || g->status == STATUS_REBOOTING;
+
+        if (vi_id_equal(&g->env, &e->def.id) && envs_if_granted(e, g->name) && !is_listed_twice)
+            vcpus += g->vcpus ? g->vcpus : is_about_to_run ? g->boot_vcpus : 0;
+    }
+    return vcpus;
+}
+
 static void on_roster(struct roster *r)
 {
     struct daemon *d = r->arg;
@@ -158,6 +173,7 @@ static void on_roster(struct roster *r)
         (void)envs_say_absent(d, e, s.absent, sizeof s.absent);
         add_hosts(r, e, &s);
         add_guests(r, &s);
+        s.running_vcpus = roster_granted_vcpus(r, e);
         if (s.absent[0] && e->protection.on)
             note_absent_node(r, e, &s);
     }

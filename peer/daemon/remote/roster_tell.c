@@ -2,6 +2,7 @@
  */
 #include "peer/daemon/remote/internal.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -49,6 +50,46 @@ static bool is_told(struct daemon *d, const struct vi_id *home, const struct ros
     return migrates && roster_is_asked_for(d, home, q, envs_of_guest(d, g->listed));
 }
 
+static double used_pct(struct daemon *d, const struct hv_guest *g)
+{
+    struct policy_view v;
+
+    return policy_view(d->policy, daemon_now(), &g->uuid, &v) && v.measured ? v.used_pct : 0;
+}
+
+static struct vi_id find_rival(struct daemon *d, const struct vi_id *env)
+{
+    struct vi_id rival = {0};
+    double most = 0;
+
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        const struct env *e = envs_of_guest(d, g);
+
+        if (e && !vi_id_equal(&e->def.id, env) && used_pct(d, g) > most) {
+            most = used_pct(d, g);
+            rival = e->def.id;
+        }
+    }
+    return rival;
+}
+
+static void add_cpu(struct daemon *d, const struct hv_guest *g, bool with_rival,
+                    struct roster_entry *e)
+{
+    struct policy_view v;
+
+    e->is_parked = g->parked;
+    if (!policy_view(d->policy, daemon_now(), &g->uuid, &v) || !v.measured)
+        return;
+
+    e->gets_pct = (uint32_t)lround(v.used_pct);
+    e->wants_pct =
+        (uint32_t)lround(fmin(fmax(v.demand_pct, v.used_pct + v.wait_pct), 100.0 * g->vcpus));
+    e->is_capped = g->cap && g->cap < 100 * g->vcpus && v.used_pct >= 0.9 * g->cap;
+    if (with_rival && e->gets_pct < ROSTER_SERVED * e->wants_pct)
+        e->rival = find_rival(d, &e->env);
+}
+
 static void add_guests(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
                        struct roster_page *p)
 {
@@ -73,6 +114,8 @@ static void add_guests(struct daemon *d, const struct vi_id *home, const struct 
 
         e.is_hosts_own = envs_is_foreign(d, envs_by_id(d, &e.env)) && !visitor_home(d, &g.uuid);
         e.needs_release = envs_needs_release(&g);
+        if (g.listed && !vi_id_is_zero(&q->env))
+            add_cpu(d, g.listed, !home, &e);
         snprintf(e.name, sizeof e.name, "%s", g.name);
         roster_page_add(p, &q->after, &e);
     }

@@ -17,8 +17,13 @@ const struct codec roster_question_codec = CODEC(roster_question, CODEC_UNBOUNDE
                F_OPTIONAL(F_BOOL(roster_question, remembered),
                           F_OPTIONAL(F_BOOL(roster_question, trails))))));
 
+#define CPU_FIELDS \
+    F_OPTIONAL(F_ANY(roster_entry, wants_pct), F_ANY(roster_entry, gets_pct), \
+               F_BOOL(roster_entry, is_parked), F_BOOL(roster_entry, is_capped), \
+               F_NIL_IF_ZERO(roster_entry, rival, F_BYTES(roster_entry, rival)))
 #define LATEST_FIELDS \
-    F_OPTIONAL(F_BOOL(roster_entry, needs_release), F_OPTIONAL(F_ANY(roster_entry, exposure)))
+    F_OPTIONAL(F_BOOL(roster_entry, needs_release), \
+               F_OPTIONAL(F_ANY(roster_entry, exposure), CPU_FIELDS))
 
 static const struct codec entry_codec = CODEC(roster_entry, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(roster_entry, id),

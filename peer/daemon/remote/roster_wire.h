@@ -26,6 +26,8 @@ struct roster_question {
     char home[ROSTER_NAME]; /* not sent: the domain whose name it is; "": the asker's */
 };
 
+#define ROSTER_SERVED 0.9 /* a guest that gets less of the CPU that it wants is short */
+
 struct roster_entry {
     struct vi_id id, env; /* env: zero if it is in none; only a visitor's disk has one */
     char name[ROSTER_NAME], state[ROSTER_STATE];
@@ -51,6 +53,11 @@ struct roster_entry {
     struct vi_id gone_to;
     bool is_hosts_own;  /* it is no visitor, although its environment is another domain's */
     bool needs_release; /* see envs_needs_release() */
+
+    /* Only for a question about one environment. In percent of one CPU. */
+    uint32_t wants_pct, gets_pct;
+    bool is_parked, is_capped;
+    struct vi_id rival; /* the other environment that uses most of its host's CPUs; zero: none */
 };
 
 struct roster_page {

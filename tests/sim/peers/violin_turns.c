@@ -22,14 +22,13 @@ static bool terms(void *arg, const struct vi_id *env, struct turn_terms *out)
     return true;
 }
 
-static unsigned guests(void *arg, bool with_stopped, const struct turn_guest **out)
+static unsigned guests(void *arg, const struct turn_guest **out)
 {
     static struct turn_guest all[POLICY_GUESTS];
     struct vn_host *h = vn_of(arg);
     const struct pw_world *w = h->v->pw;
     unsigned n = 0;
 
-    (void)with_stopped; /* these guests end with their jobs */
     for (const struct guest_copy *c = h->sim->copy; c < h->sim->copy + h->sim->n_copies; c++) {
         const struct pw_guest *g = &w->guest[c->guest];
         const struct pw_env *e = &w->s->env[g->env];

@@ -102,8 +102,7 @@ static void show(const msgpack_object *r)
     if (guests_of(r))
         printf("%u guest(s) still here", guests_of(r));
     else
-        printf("no guest is listed, but it isn't known yet whether one is here, leaves, arrives or "
-               "starts");
+        printf("checking whether a guest is left");
     if (cli_get(r, "deadline"))
         printf(", until %s", cli_shown(r, "deadline", CLI_DATE));
     printf("\n");

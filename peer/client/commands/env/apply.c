@@ -23,17 +23,16 @@ struct plan {
     unsigned differ, missing, extra; /* guests; extra ones have higher numbers than wanted */
     char differing[4096];            /* names, each with its differences */
     char name_of[GUESTS_MOST + 1][NAME_SIZE];
-    char running[160];           /* names of extra ones that only --force removes */
-    bool needs_force;            /* one of those surely runs; one that migrates may be off */
-    bool other, disc;            /* some guest has this difference */
-    bool shares, strict, spread; /* the environment's own differ from the file's */
+    char running[160];   /* names of extra ones that only --force removes */
+    bool needs_force;    /* one of those surely runs; one that migrates may be off */
+    bool other, disc;    /* some guest has this difference */
+    bool strict, spread; /* the environment's own differ from the file's */
     struct env_differences settings;
     bool of_bridge, is_protected;
     unsigned apart;             /* guests in its largest rule `spread` */
     char head_on[ENVFILE_TEXT]; /* the head's host, if the file names another */
-    double has_shares;
-    char unsure[200]; /* which host may have further guests, and can't be asked */
-    bool misses_node; /* it is known to have one that hasn't failed over */
+    char unsure[200];           /* which host may have further guests, and can't be asked */
+    bool misses_node;           /* it is known to have one that hasn't failed over */
 };
 
 static bool is_running(const msgpack_object *guest)
@@ -113,7 +112,7 @@ static bool spread_differs(const struct plan *n, const struct envfile *f)
     return f->spread ? there > 1 && n->apart < there : f->spread_said && n->apart;
 }
 
-/* Nodes are made with the defaults of `shares` and `strict`, so a file of nodes implies those. */
+/* Nodes are made with the default of `strict`, so a file of nodes implies that. */
 static bool says(const struct envfile *f, const char *key)
 {
     return !f->leaves_nodes || envfile_line(f, key);
@@ -126,8 +125,6 @@ static int look_at_env(struct cli_client *c, struct plan *n, const struct envfil
     int err = cli_call(c, "env.show", CLI_PARAM("name", f->name), &r);
     if (err)
         return err;
-    n->has_shares = cli_get_number(&r, "shares", 0);
-    n->shares = says(f, "shares") && n->has_shares != (double)f->shares;
     n->of_bridge = cli_get(&r, "lan");
     n->is_protected = cli_get(&r, "witnesses");
     for (const msgpack_object *rule = NULL; cli_each(cli_get(&r, "rules"), &rule);)
@@ -151,7 +148,7 @@ static bool exists(struct cli_client *c, const struct envfile *f, int *err)
 
 static bool stays_different(const struct plan *n)
 {
-    return n->differ || n->shares || n->strict || n->spread || n->more_head || n->head_on[0] ||
+    return n->differ || n->strict || n->spread || n->more_head || n->head_on[0] ||
            n->settings.other_bridge[0];
 }
 
@@ -195,7 +192,7 @@ static void print_as_json(const struct plan *n, const struct envfile *f, bool di
         bool value;
     } flags[] = {{"create", n->create},
                  {"head", n->head},
-                 {"shares_differ", n->shares},
+                 {"shares_differ", !n->create && env_differs_in(d, "shares")},
                  {"strict_differs", n->strict},
                  {"bridge_differs", d->other_bridge[0]},
                  {"priority_differs", !n->create && env_differs_in(d, "priority")},
@@ -241,9 +238,6 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
         printf("%s: it has a head, which the file does not want; it stays until `violin guest "
                "remove %s-head`\n",
                f->name, f->name);
-    if (n->shares)
-        printf("%s: it has %.0f shares, the file says %llu; shares can't be changed\n", f->name,
-               n->has_shares, (unsigned long long)f->shares);
     if (n->strict)
         printf("%s: it is %sstrict, the file says it is%s; that can't be changed\n", f->name,
                f->strict ? "not " : "", f->strict ? "" : " not");
@@ -650,9 +644,9 @@ const struct cli_command cli_env_apply_commands[] = {
      .text =
          "Makes the environment, or the guests that it lacks, and removes guests beyond the wanted "
          "number. That needs an answer or `--yes`, and `--force` if they run or have an owner. The "
-         "priority becomes what "
+         "priority and the shares become what "
          "the file says. A guest that was made of something else is named and left as it is. So "
-         "are the environment's shares, its head's host, and whether it is strict or spread. `-` "
+         "are its head's host, and whether it is strict or spread. `-` "
          "is the standard input.\n"
          "The file has lines like `key = value`, with double quotes around a text that has blanks. "
          "`#` begins a comment. `image`, `copy`, `disk`, `ssh-key`, `dns` and `allow` may be "
@@ -660,7 +654,8 @@ const struct cli_command cli_env_apply_commands[] = {
          "`{\"a\", \"b\"}`; their order counts.\n"
          "The keys are `name`, `guests`, `head` (yes, no or a host), `type`, `kernel`, `ramdisk`, "
          "`image`, `copy`, `disk`, `cloud`, `ssh-key`, `user-data`, `gateway`, `dns`, `cdrom`, "
-         "`firmware`, `memory`, `max-memory`, `vcpus`, `weight`, `command-line`, `network`, "
+         "`firmware`, `memory`, `max-memory`, `vcpus`, `head-memory`, `head-vcpus`, `weight`, "
+         "`command-line`, `network`, "
          "`on-poweroff`, `on-reboot`, `on-crash`, `allow`, `shares`, `priority`, `run-time`, "
          "`strict` and "
          "`spread` (yes "

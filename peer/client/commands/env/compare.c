@@ -81,9 +81,11 @@ static bool counts(const struct envfile *f, const char *key)
         return envfile_protects(f);
     if (!strncmp(key, "replica-", strlen("replica-")))
         return f->replicate == 1;
+    if (!strcmp(key, "shares")) /* the default mustn't undo a command */
+        return envfile_line(f, key) || f->shares != 100;
 
     /* Nothing can change these, so they are reported apart. */
-    return strcmp(key, "bridge") && strcmp(key, "shares") && strcmp(key, "strict");
+    return strcmp(key, "bridge") && strcmp(key, "strict");
 }
 
 static void compare_settings(struct comparing *x, const char *keep)

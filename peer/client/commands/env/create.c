@@ -6,6 +6,7 @@
 #include "peer/base/text.h"
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
+#include "peer/common/config/node_list.h"
 #include "peer/client/commands/guest/config.h"
 
 static const struct cli_field guest_fields[] = {{"name", "GUEST", CLI_TEXT},
@@ -84,7 +85,9 @@ static int run_and_show(struct cli_client *c, const struct args *a, const char *
         return left_elsewhere(&job);
     if (!err && !a->json)
         name_recovered(a->arg[0], &job);
-    if (!err)
+    if (err == CLI_FAILED && !a->json)
+        cli_name_failed(&job, 2);
+    if (!err && a->n < 2)
         name_skipped(c, a->arg[0], &job);
     if (!err && !a->json && done)
         printf("%s\n", done);
@@ -190,6 +193,8 @@ void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add
         P_NUMBER("first", first),
         P_NUMBER("head", head),
         P_TEXT("head_host", f->head_host),
+        P_NUMBER_IF(f->head_memory, "head_mib", f->head_memory),
+        P_NUMBER_IF(f->head_vcpus, "head_vcpus", f->head_vcpus),
         P_NUMBER("add", add),
         P_NUMBER("shares", f->shares),
         P_NUMBER("strict", f->strict),
@@ -278,14 +283,19 @@ static int do_create(struct cli_client *c, struct args *a)
 static int by_name(struct cli_client *c, const struct args *a, const char *method, const char *done)
 {
     struct envfile f;
-    char text[160];
+    char text[160], nodes[NODE_LIST_TEXT] = "";
     if (!cli_env_run_time(&f, a))
         return CLI_USAGE;
 
+    for (unsigned i = 1; i < a->n; i++)
+        if (!vi_text_item(nodes, sizeof nodes, ",", "%s", a->arg[i]))
+            return cli_usage("the list of nodes is too long: use ranges, as in `1-32`");
+
     snprintf(text, sizeof text, "%.100s is %s", a->arg[0], done);
-    return run_and_show(
-        c, a, method,
-        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_FLAG("force", a->force), P_RUN_TIME(&f)), text);
+    return run_and_show(c, a, method,
+                        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT_IF(a->n > 1, "nodes", nodes),
+                                   P_FLAG("force", a->force), P_RUN_TIME(&f)),
+                        a->n > 1 ? NULL : text);
 }
 
 static int do_start(struct cli_client *c, struct args *a)
@@ -407,6 +417,8 @@ static const struct cli_option create_options[] = {
                "Whether the guests see all CPU features of their host, which may keep them there. "
                "The default is no: they see those that all hosts of the domain have.",
                "yes no"),
+    CLI_VALUE("head-memory", 0, "MIB", head_memory, "Less memory for the head than for a node."),
+    CLI_VALUE("head-vcpus", 0, "N", head_vcpus, "Fewer CPUs for the head than for a node."),
     CLI_VALUE("weight", 0, "N", weight, "Scheduler weight of each guest; the default is 256."),
     CLI_VALUE("append", 0, "TEXT", append, "The kernel's command line."),
     CLI_VALUE("network", 0, "NET", network,
@@ -488,28 +500,33 @@ const struct cli_command cli_env_create_commands[] = {
      .ask = do_create},
     {.name = "env start",
      .waits = true,
-     .args = "ENV",
+     .args = "ENV [NODES...]",
      .what = "Start the guests that violin made for an environment.",
-     .text = "`env start`, `env stop` and `env remove` reach the guests on all hosts of this "
-             "domain. In the environment's home, they also reach those in other domains.\n"
-             "The host on which a guest runs keeps what it was made from. After a reboot it starts "
-             "those that it owns and that were not stopped, unless the configuration has "
-             "`start-guests = \"no\"`. A guest whose migration is undecided is not started, and "
-             "`violin status` warns of it. A guest that powered itself off stays off until `env "
-             "start` or a reboot of the host.\n"
-             "Guests start in the order that `violin guest set` has given them, and those with "
-             "`--autostart no` stay off. So do those from `violin guest create` and clones.\n"
-             "A job first waits for its turn, as `violin queue` shows. That goes on without the "
-             "command, and after a restart.\n"
-             "A protected guest that is off on an absent host is started on its standby.",
+     .text =
+         "NODES is a list like `1-4,7`, `head` or `job-[1-4,7]`; without it, all start. In mode "
+         "`auto`, stopped nodes first migrate to free CPUs, together and with their disks, "
+         "also to an allowed domain.\n"
+         "`env start`, `env stop` and `env remove` reach the guests on all hosts of this "
+         "domain. In the environment's home, they also reach those in other domains.\n"
+         "The host on which a guest runs keeps what it was made from. After a reboot it starts "
+         "those that it owns and that were not stopped, unless the configuration has "
+         "`start-guests = \"no\"`. A guest whose migration is undecided is not started, and "
+         "`violin status` warns of it. A guest that powered itself off stays off until `env "
+         "start` or a reboot of the host.\n"
+         "Guests start in the order that `violin guest set` has given them, and those with "
+         "`--autostart no` stay off. So do those from `violin guest create` and clones.\n"
+         "A job first waits for its turn, as `violin queue` shows. That goes on without the "
+         "command, and after a restart.\n"
+         "A protected guest that is off on an absent host is started on its standby.",
      .options = start_options,
      .fails = "guests are out of reach, or could not be started",
      .ask = do_start},
     {.name = "env stop",
      .waits = true,
-     .args = "ENV",
+     .args = "ENV [NODES...]",
      .what = "Stop the guests that violin made for an environment.",
-     .text = "Asks them to power off, in the reverse of their start order. A guest that has not "
+     .text = "Asks all or the listed ones to power off, in the reverse of their start order. A "
+             "guest that has not "
              "done so after 60 s stays, "
              "unless `--force` is given. If other guests of the environment still run, the command "
              "names them, and ends with 4.",

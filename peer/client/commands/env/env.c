@@ -20,6 +20,7 @@ static const struct cli_field env_show_fields[] = {
     {"removed", "removed", CLI_YESNO},
     {"grant.owner", "owner", CLI_TEXT},
     {"grant.max_guests", "  guests at most", CLI_COUNT},
+    {"grant.max_running_vcpus", "  running vCPUs", CLI_COUNT},
     {"grant.until", "  until", CLI_DATE},
     {"shares", "shares", CLI_COUNT},
     {"priority", "priority", CLI_COUNT},
@@ -39,6 +40,11 @@ static const struct cli_field env_show_fields[] = {
     {"protect", "protect", CLI_TEXT},
     {"witnesses", "  witnesses", CLI_COUNT},
     {NULL, NULL, CLI_TEXT}};
+static const struct cli_field cluster_fields[] = {{"name", "GUEST", CLI_TEXT},
+                                                  {"host", "HOST", CLI_TEXT},
+                                                  {"state", "STATE", CLI_TEXT},
+                                                  {"addresses", "ADDRESSES", CLI_TEXT},
+                                                  {NULL, NULL, CLI_TEXT}};
 static const struct cli_field mac_fields[] = {
     {"mac", "MAC", CLI_TEXT},        {"name", "GUEST", CLI_TEXT},
     {"host", "HOST", CLI_TEXT},      {"epoch", "EPOCH", CLI_COUNT},
@@ -98,6 +104,12 @@ void cli_env_print(const struct args *a, const msgpack_object *env)
         cli_json(env, true);
         return;
     }
+
+    const msgpack_object *guests = cli_get(env, "cluster.guests");
+    if (cli_length(guests)) {
+        cli_table(guests, cluster_fields, "");
+        printf("\n");
+    }
     cli_list(env, env_show_fields);
     cli_print_numbers(cli_get(env, "limits"), "limits: ");
     if (cli_get(env, "lan")) {
@@ -154,11 +166,6 @@ static void show_guests_elsewhere(struct cli_client *c, const char *env)
 /* With the guests of all hosts, which come over a second connection so that `env` stays valid. */
 static bool show_cluster(const char *path, const struct args *a, const msgpack_object *env)
 {
-    static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
-                                              {"host", "HOST", CLI_TEXT},
-                                              {"state", "STATE", CLI_TEXT},
-                                              {"addresses", "ADDRESSES", CLI_TEXT},
-                                              {NULL, NULL, CLI_TEXT}};
     msgpack_object_kv all[64] = {{.key = {MSGPACK_OBJECT_STR, .via.str = {7, "cluster"}}}};
     uint32_t n = env->via.map.size;
     struct cli_client c;
@@ -171,10 +178,8 @@ static bool show_cluster(const char *path, const struct args *a, const msgpack_o
         memcpy(all + 1, env->via.map.ptr, n * sizeof *all);
         cli_env_print(a, &(msgpack_object){MSGPACK_OBJECT_MAP, .via.map = {n + 1, all}});
     }
-    if (r && !a->json) {
-        cli_table_below(r, "guests", fields);
+    if (r && !a->json)
         cli_print_lacking(r, "its guests aren't shown");
-    }
     cli_disconnect(&c);
     return r != NULL;
 }

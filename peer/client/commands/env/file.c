@@ -65,6 +65,8 @@ static const struct key {
     {"memory", MEMORY, AT(memory), .least = 16, .most = 1048576},
     {"max-memory", MEMORY, AT(max_memory), .least = 16, .most = 1048576},
     {"vcpus", WHOLE, AT(vcpus), .least = 1, .most = 128},
+    {"head-memory", MEMORY, AT(head_memory), .least = 16, .most = 1048576},
+    {"head-vcpus", WHOLE, AT(head_vcpus), .least = 1, .most = 128},
     {"weight", WHOLE, AT(weight), .least = 1, .most = 65535},
     {"command-line", TEXT, .at = AT(cmdline)},
     {"network", TEXT, .at = AT(network)},

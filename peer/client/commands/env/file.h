@@ -88,6 +88,7 @@ struct envfile {
     uint64_t run_time_s, all_features;                          /* the same */
     bool head, strict, spread, memory_said, spread_said;
     char protect[ENVFILE_TEXT], witnesses[ENVFILE_TEXT]; /* "": the file doesn't say it */
+    uint64_t head_memory, head_vcpus;                    /* 0: as a node */
     char head_host[ENVFILE_TEXT], allow[ENVFILE_ALLOW];
     char type[ENVFILE_TEXT], kernel[ENVFILE_TEXT], ramdisk[ENVFILE_TEXT];
     unsigned n_disks;

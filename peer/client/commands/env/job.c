@@ -51,6 +51,7 @@ void cli_job_sentence(const msgpack_object *job, const char *kind, char *out, si
         const char *key, *uncounted, *counted;
     } words[] = {{"looking", "asking the hosts for its guests", NULL},
                  {"placing", "looking for hosts with capacity", "have a host"},
+                 {"moving", "migrating the stopped nodes", "are on their hosts"},
                  {"making", "making the guests", "are made"},
                  {"starting", "starting the guests", "run"},
                  {"start", "starting the guests", "run"},
@@ -161,9 +162,24 @@ static void mention_sleepers(const char *path)
 static bool lacks_a_host(const msgpack_object *job)
 {
     for (const msgpack_object *g = NULL; cli_each(cli_get(job, "guests"), &g);)
-        if (!cli_get(g, "host"))
+        if (!cli_get(g, "host") && !cli_is_true(g, "failed"))
             return true;
     return false;
+}
+
+void cli_name_failed(const msgpack_object *job, unsigned least)
+{
+    unsigned n = 0;
+
+    for (const msgpack_object *g = NULL; cli_each(cli_get(job, "guests"), &g);)
+        n += cli_is_true(g, "failed");
+    for (const msgpack_object *g = NULL; n >= least && cli_each(cli_get(job, "guests"), &g);) {
+        bool has_cause = !cli_text_is(g, "why", "");
+
+        if (cli_is_true(g, "failed"))
+            fprintf(stderr, "  %s: %s%s\n", cli_text(g, "name"), has_cause ? "" : "it is ",
+                    has_cause ? cli_text(g, "why") : state_words(cli_text(g, "state")));
+    }
 }
 
 bool cli_job_needs_yes(const struct cli_client *c, const struct args *a, const msgpack_object *job,

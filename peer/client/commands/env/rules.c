@@ -21,7 +21,6 @@ static int show(struct cli_client *c, const struct args *a, const char *method,
     if (err || a->json)
         return err;
     rules = cli_get(&r, "rules");
-    printf("%s has priority %.0f\n", a->arg[0], cli_get_number(&r, "priority", 50));
     if (rules && rules->type == MSGPACK_OBJECT_ARRAY)
         cli_table(rules, cli_rule_fields, "no rules: its guests may run anywhere");
     return 0;
@@ -72,30 +71,39 @@ static int do_rule(struct cli_client *c, struct args *a)
 
 static int do_priority(struct cli_client *c, struct args *a)
 {
-    uint64_t priority = 0;
+    uint64_t priority = 0, shares = 0;
     struct envfile f;
     msgpack_object r;
-    if (!a->arg[1] && !a->run_time)
-        return cli_usage("`violin env priority` needs a priority from 0 to 100, or `--run-time`");
-    if (!cli_number("a priority", a->arg[1], 0, 100, &priority) || !cli_env_run_time(&f, a))
+    if (!a->arg[1] && !a->run_time && !a->shares)
+        return cli_usage(
+            "`violin env priority` needs a priority from 0 to 100, `--shares` or `--run-time`");
+    if (!cli_number("a priority", a->arg[1], 0, 100, &priority) ||
+        !cli_number("`--shares`", a->shares, 1, 10000, &shares) || !cli_env_run_time(&f, a))
         return CLI_USAGE;
 
     const struct cli_param *run_time = CLI_PARAMS(P_TEXT("name", a->arg[0]), P_RUN_TIME(&f));
-    if (!a->arg[1])
+    if (!a->arg[1] && !a->shares)
         return cli_env_show(c, a, "env.migration", run_time);
     int err = a->run_time ? cli_call(c, "env.migration", run_time, &r) : CLI_OK;
     if (err)
         return err;
 
     const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("priority", priority));
-    return show(c, a, "env.priority", p);
+        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER_IF(a->arg[1], "priority", priority),
+                   P_NUMBER_IF(a->shares, "shares", shares));
+    err = cli_order(c, a, "env.priority", p, &r);
+    if (!err && !a->json)
+        printf("%s has priority %.0f and %.0f shares\n", a->arg[0],
+               cli_get_number(&r, "priority", 0), cli_get_number(&r, "shares", 0));
+    return err;
 }
 
 static const struct cli_option options[] = {
     CLI_VALUE("remove", 'r', "N", remove, "Remove the rule with this number."), {0}};
 
 static const struct cli_option priority_options[] = {
+    CLI_VALUE("shares", 's', "N", shares,
+              "Its weight when a host's CPUs are short, from 1 to 10000; at first it is 100."),
     CLI_VALUE("run-time", 0, "TIME", run_time,
               "Make it a job that needs about this long, like 20m or 2h. With 0, it is none."),
     {0}};

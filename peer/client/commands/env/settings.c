@@ -151,6 +151,8 @@ int env_set_settings(struct cli_client *c, const struct envfile *f, const struct
 
     if (env_differs_in(d, "priority"))
         err = call(c, "env.priority", CLI_PARAMS(name, P_NUMBER("priority", f->priority)));
+    if (!err && env_differs_in(d, "shares"))
+        err = call(c, "env.priority", CLI_PARAMS(name, P_NUMBER("shares", f->shares)));
     if (!err && env_differs_in(d, "bandwidth"))
         err = call(c, "env.limit", CLI_PARAMS(name, P_NUMBER("bandwidth_mib_s", f->bandwidth)));
     if (!err && env_differs_in(d, "run-time"))

@@ -10,6 +10,8 @@ const struct cli_field cli_grant_fields[] = {
     {"name", "environment", CLI_TEXT},
     {"grant.owner", "owner", CLI_TEXT},
     {"grant.keys", "keys", CLI_TEXT},
+    {"grant.start_keys", "start keys", CLI_TEXT},
+    {"grant.max_running_vcpus", "running vCPUs", CLI_COUNT},
     {"grant.max_guests", "nodes at most", CLI_COUNT},
     {"grant.max_mib", "  memory of each", CLI_MIB},
     {"grant.max_vcpus", "  vCPUs of each", CLI_COUNT},
@@ -36,14 +38,16 @@ static void say_if_disabled(const struct cli_client *c, const struct args *a)
 }
 
 static int read_lists(const struct args *a, char keys[ENVFILE_KEYS + 1],
-                      char added[ENVFILE_KEYS + 1], char include[CLI_TEXT_MAX])
+                      char added[ENVFILE_KEYS + 1], char starting[ENVFILE_KEYS + 1],
+                      char include[CLI_TEXT_MAX])
 {
     for (unsigned i = 0; i < a->n_listed; i++) {
         const char *text = a->listed[i].text;
         bool adds = !strcmp(a->listed[i].key, "add-ssh-key");
-        bool is_key = adds || !strcmp(a->listed[i].key, "ssh-key");
+        bool starts = !strcmp(a->listed[i].key, "start-key");
+        bool is_key = adds || starts || !strcmp(a->listed[i].key, "ssh-key");
 
-        if (is_key && cli_read_keys(text, NULL, adds ? added : keys))
+        if (is_key && cli_read_keys(text, NULL, adds ? added : starts ? starting : keys))
             return CLI_USAGE;
         if (!is_key && (!text[0] || !vi_text_item(include, CLI_TEXT_MAX, ",", "%s", text)))
             return cli_usage("`--include` needs the names of a few guests, `all` or `none`");
@@ -78,21 +82,22 @@ static void print_granted(const msgpack_object *r)
 
 static int do_grant(struct cli_client *c, struct args *a)
 {
-    uint64_t guests = 0, mib = 0, vcpus = 0, disk = 0, until = 0, snapshots = 0;
-    char keys[ENVFILE_KEYS + 1] = "", added[ENVFILE_KEYS + 1] = "";
+    uint64_t guests = 0, mib = 0, vcpus = 0, disk = 0, until = 0, snapshots = 0, running = 0;
+    char keys[ENVFILE_KEYS + 1] = "", added[ENVFILE_KEYS + 1] = "", starting[ENVFILE_KEYS + 1] = "";
     char user_data[ENVFILE_USER_DATA + 1] = "", include[CLI_TEXT_MAX] = "";
     int rebuild = a->rebuild ? config_yes(a->rebuild) : 0;
     msgpack_object r;
     if (!cli_number("`--max-guests`", a->guests, 0, 64, &guests) ||
         !cli_amount("`--max-memory`", a->max_memory, "MiB", 0, UINT32_MAX, &mib) ||
         !cli_number("`--max-vcpus`", a->vcpus, 0, 128, &vcpus) ||
+        !cli_number("`--max-running-vcpus`", a->running_vcpus, 0, UINT16_MAX, &running) ||
         !cli_amount("`--max-disk`", a->max_disk, "MiB", 0, UINT32_MAX, &disk) ||
         !cli_number("`--max-snapshots`", a->max_snapshots, 0, 16, &snapshots) ||
         !read_end(a->deadline, &until))
         return CLI_USAGE;
     if (rebuild < 0)
         return cli_usage("`%s` is not allowed for `--rebuild`: use `yes` or `no`", a->rebuild);
-    if (read_lists(a, keys, added, include) ||
+    if (read_lists(a, keys, added, starting, include) ||
         (a->user_data && cli_read_user_data(a->user_data, NULL, user_data)))
         return CLI_USAGE;
 
@@ -104,6 +109,8 @@ static int do_grant(struct cli_client *c, struct args *a)
         P_TEXT_IF(include[0], "include", include), P_NUMBER_IF(a->rebuild, "rebuild", rebuild > 0),
         P_NUMBER_IF(a->max_snapshots, "max_snapshots", snapshots),
         P_TEXT_IF(user_data[0], "user_data", user_data),
+        P_TEXT_IF(starting[0], "start_keys", starting),
+        P_NUMBER_IF(a->running_vcpus, "max_running_vcpus", running),
         P_NUMBER_IF(a->keep_guests, "keep_guests", 1));
     int err = cli_order(c, a, "env.grant", p, &r);
     if (err)
@@ -125,12 +132,17 @@ static void print_withdrawn(const msgpack_object *r)
 
 static int do_owners(struct cli_client *c, struct args *a)
 {
-    static const struct cli_field fields[] = {
-        {"name", "ENVIRONMENT", CLI_TEXT},       {"home", "HOME", CLI_TEXT | CLI_SPARE},
-        {"grant.owner", "OWNER", CLI_TEXT},      {"grant.max_guests", "GUESTS", CLI_COUNT},
-        {"grant.max_mib", "MEMORY", CLI_MIB},    {"grant.max_vcpus", "VCPUS", CLI_COUNT},
-        {"grant.max_disk_mib", "DISK", CLI_MIB}, {"grant.until", "UNTIL", CLI_DATE},
-        {"grant.ended", "ENDED", CLI_YESNO},     {NULL, NULL, CLI_TEXT}};
+    static const struct cli_field fields[] = {{"name", "ENVIRONMENT", CLI_TEXT},
+                                              {"home", "HOME", CLI_TEXT | CLI_SPARE},
+                                              {"grant.owner", "OWNER", CLI_TEXT},
+                                              {"grant.max_guests", "GUESTS", CLI_COUNT},
+                                              {"grant.max_mib", "MEMORY", CLI_MIB},
+                                              {"grant.max_vcpus", "VCPUS", CLI_COUNT},
+                                              {"grant.max_disk_mib", "DISK", CLI_MIB},
+
+                                              {"grant.until", "UNTIL", CLI_DATE},
+                                              {"grant.ended", "ENDED", CLI_YESNO},
+                                              {NULL, NULL, CLI_TEXT}};
     int err = cli_ask(c, a, "env.grants", NULL, fields, "no owners: `violin env grant` names one");
     if (!err)
         say_if_disabled(c, a);
@@ -145,6 +157,11 @@ static const struct cli_option grant_options[] = {
     CLI_VALUE("add-ssh-key", 0, "FILE", listed,
               "Let these keys log in as the owner, too, and keep the former ones. It may be "
               "repeated. No node gets them."),
+    CLI_VALUE("start-key", 0, "FILE", listed,
+              "Add these keys, which may only look, start and stop, as a batch system does."),
+    CLI_VALUE("max-running-vcpus", 0, "N", running_vcpus,
+              "The most vCPUs that may run. A lower limit stops nothing, but holds starts back. 0 "
+              "means no limit."),
     CLI_VALUE("max-guests", 0, "N", guests,
               "The most guests beside the head; the default is their present number."),
     CLI_VALUE("max-memory", 0, "MIB", max_memory,

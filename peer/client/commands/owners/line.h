@@ -4,9 +4,11 @@
 
 #include <stdbool.h>
 
+#include "peer/common/config/node_list.h"
+
 #define OWNER_LINE_MAX 512 /* bytes */
 #define OWNER_ARGS     65  /* all nodes and the head */
-#define OWNER_WORD     64  /* with NUL */
+#define OWNER_WORD     NODE_LIST_NAME
 
 enum owner_verb {
     OWNER_HELP,
@@ -17,6 +19,8 @@ enum owner_verb {
     OWNER_REBOOT,
     OWNER_CONSOLE,
     OWNER_USAGE,
+    OWNER_QUEUE,
+    OWNER_EXPLAIN,
     OWNER_REBUILD,
     OWNER_SNAPSHOT,
     OWNER_SNAPSHOTS,
@@ -28,7 +32,7 @@ enum owner_verb {
 struct owner_line {
     enum owner_verb verb;
     char arg[OWNER_ARGS][OWNER_WORD], env[OWNER_WORD], since[OWNER_WORD], until[OWNER_WORD];
-    char month[OWNER_WORD];
+    char month[OWNER_WORD], run_time[OWNER_WORD];
     unsigned n_args, guests;
     bool json, csv, yes, force, remove;
     char why[200];

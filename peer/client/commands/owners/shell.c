@@ -5,16 +5,19 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/client/commands/console/reach.h"
 #include "peer/client/commands/owners/line.h"
 #include "peer/client/commands/owners/owners.h"
 
-#define REBOOTS_MOST 256
+#define REBOOTS_MOST    256
+#define REBOOTS_AT_ONCE 8
 
 struct shell {
     struct cli_client *c;
     struct owner_line line;
     char env[OWNER_WORD], guest[2 * OWNER_WORD]; /* guest: "" means all */
+    char nodes[4 * OWNER_ARGS + 8];              /* the numbers of those that are named */
     msgpack_object answer;
 };
 
@@ -68,8 +71,10 @@ static int show(struct shell *s)
 
 static void show_progress(const struct shell *s, const char *method, char said[CLI_TEXT_MAX])
 {
+    bool waits = cli_text_is(&s->answer, "phase", "waiting");
     char line[CLI_TEXT_MAX];
-    if (s->line.json || cli_is_over(&s->answer) || !cli_get_number(&s->answer, "total", 0))
+    if (s->line.json || cli_is_over(&s->answer) ||
+        !(waits || cli_get_number(&s->answer, "total", 0)))
         return;
 
     cli_job_sentence(&s->answer, strchr(method, '.') + 1, line, sizeof line);
@@ -77,16 +82,24 @@ static void show_progress(const struct shell *s, const char *method, char said[C
         fprintf(stderr, "%s\n", strcpy(said, line));
 }
 
-/* Waits for its end. The error isn't printed. */
-static int operate(struct shell *s, const char *method, const struct cli_param *params)
+/* Neither of these three prints its error. */
+static int begin(struct shell *s, const char *method, const struct cli_param *params)
+{
+    s->c->reconnects = true;
+    int err = cli_call(s->c, method, params, &s->answer);
+
+    if (err)
+        s->answer.type = MSGPACK_OBJECT_NIL;
+    else
+        cli_get_text(&s->answer, "operation", s->c->operation, sizeof s->c->operation);
+    return err;
+}
+
+static int await_end(struct shell *s, const char *method)
 {
     struct cli_client *c = s->c;
     char said[CLI_TEXT_MAX] = "";
-
-    c->reconnects = true;
-    int err = cli_call(c, method, params, &s->answer);
-    if (!err)
-        cli_get_text(&s->answer, "operation", c->operation, sizeof c->operation);
+    int err = 0;
 
     for (uint64_t seen = 0; !err; seen = (uint64_t)cli_get_number(&s->answer, "version", 0)) {
         err = cli_call(c, "operation.wait",
@@ -108,35 +121,46 @@ static int operate(struct shell *s, const char *method, const struct cli_param *
     return CLI_FAILED;
 }
 
+static int operate(struct shell *s, const char *method, const struct cli_param *params)
+{
+    int err = begin(s, method, params);
+
+    return err ? err : await_end(s, method);
+}
+
 static int conclude(struct shell *s, int err, const char *outcome)
 {
     if (!err && s->line.json)
         cli_json(&s->answer, true);
     else if (!err)
         printf("%s %s\n", s->guest[0] ? s->guest : s->env, outcome);
-    return cli_ended(s->c, err);
+
+    err = cli_ended(s->c, err);
+    if (err == CLI_FAILED && !s->line.json)
+        cli_name_failed(&s->answer, 1);
+    return err;
 }
 
 static int order(struct shell *s, const char *verb, const char *outcome)
 {
-    bool one = s->guest[0];
+    bool is_single = s->guest[0] && !s->nodes[0];
+    struct envfile f;
     char method[32];
+    if (!cli_env_run_time(&f,
+                          &(struct args){.run_time = *s->line.run_time ? s->line.run_time : NULL}))
+        return CLI_USAGE;
 
-    snprintf(method, sizeof method, "%s.%s", one ? "guest" : "env", verb);
+    snprintf(method, sizeof method, "%s.%s", is_single ? "guest" : "env", verb);
     const struct cli_param *p =
-        CLI_PARAMS(P_TEXT_IF(one, "guest", s->guest), P_TEXT_IF(!one, "name", s->env),
-                   P_FLAG("force", s->line.force));
+        CLI_PARAMS(P_TEXT_IF(is_single, "guest", s->guest), P_TEXT_IF(!is_single, "name", s->env),
+                   P_TEXT_IF(s->nodes[0], "nodes", s->nodes), P_FLAG("force", s->line.force),
+                   P_NUMBER_IF(*s->line.run_time && !is_single, "run_time_s", f.run_time_s));
     return conclude(s, operate(s, method, p), outcome);
 }
 
 static bool is_node_or_head(const struct shell *s, const char *name)
 {
-    size_t n = strlen(s->env);
-    if (strncmp(name, s->env, n) || name[n] != '-')
-        return false;
-
-    name += n + 1;
-    return !strcmp(name, "head") || !name[strspn(name, "0123456789")];
+    return node_list_number(s->env, name) >= 0 && !strncmp(name, s->env, strlen(s->env));
 }
 
 /* An environment's orders reach only the guests that Violin has made. The others must be named: a
@@ -226,7 +250,7 @@ static int resize(struct shell *s, const char *confirmed)
 /* 0: it is no node. */
 static unsigned node_number(const struct shell *s, const char *name)
 {
-    return is_node_or_head(s, name) ? (unsigned)strtoul(name + strlen(s->env) + 1, NULL, 10) : 0;
+    return is_node_or_head(s, name) ? (unsigned)node_list_number(s->env, name) : 0;
 }
 
 /* A resize to the present size makes the node that is missing. */
@@ -307,6 +331,28 @@ static int console(struct shell *s)
     return cli_do_guest_console(s->c, &(struct args){.n = 1, .arg = {s->guest}});
 }
 
+static void print_verdict(const msgpack_object *r)
+{
+    static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
+                                              {"wants_pct", "WANTS", CLI_PERCENT},
+                                              {"gets_pct", "GETS", CLI_PERCENT},
+                                              {NULL, NULL, CLI_TEXT}};
+
+    cli_line(0, "%s", cli_text(r, "verdict"));
+    cli_table_below(r, "guests", fields);
+}
+
+static int ask(struct shell *s, const char *method, void (*print)(const msgpack_object *r))
+{
+    int err = cli_call(s->c, method, NULL, &s->answer);
+
+    if (!err && s->line.json)
+        cli_json(&s->answer, true);
+    else if (!err)
+        print(&s->answer);
+    return cli_ended(s->c, err);
+}
+
 static int usage(struct shell *s)
 {
     const struct owner_line *l = &s->line;
@@ -350,15 +396,74 @@ static int run_for(struct shell *s, const char *arg)
     case OWNER_RESIZE: return resize(s, "");
     case OWNER_START: return (s->guest[0] ? order : order_all)(s, "start", "runs");
     case OWNER_STOP: return (s->guest[0] ? order : order_all)(s, "stop", "is off");
-    case OWNER_REBOOT: return s->guest[0] ? order(s, "reboot", "has rebooted") : reboot_all(s);
+    case OWNER_REBOOT: return reboot_all(s);
     case OWNER_CONSOLE: return console(s);
     case OWNER_USAGE: return usage(s);
+    case OWNER_QUEUE: return ask(s, "queue", cli_print_queue);
+    case OWNER_EXPLAIN: return ask(s, "explain", print_verdict);
     case OWNER_REBUILD: return rebuild(s);
     case OWNER_SNAPSHOTS: return list_snapshots(s);
     case OWNER_SNAPSHOT:
     case OWNER_ROLLBACK: return use_snapshot(s);
     default: return show(s);
     }
+}
+
+static int worse(int a, int b)
+{
+    return b ? b : a;
+}
+
+/* The daemon limits how many operations of one kind an owner has at a time. */
+static int reboot_named(struct shell *s)
+{
+    char operation[OWNER_ARGS][sizeof s->c->operation];
+    unsigned begun = 0;
+    int err = CLI_OK;
+
+    for (unsigned ended = 0; ended < s->line.n_args; ended++) {
+        for (; begun < s->line.n_args && begun < ended + REBOOTS_AT_ONCE; begun++) {
+            name_guest(s, s->line.arg[begun]);
+            int status = begin(s, "guest.reboot", CLI_PARAM("guest", s->guest));
+
+            strcpy(operation[begun], status ? "" : s->c->operation);
+            err = worse(err, cli_ended(s->c, status));
+        }
+
+        name_guest(s, s->line.arg[ended]);
+        strcpy(s->c->operation, operation[ended]);
+        if (operation[ended][0])
+            err = worse(err, conclude(s, await_end(s, "guest.reboot"), "has rebooted"));
+    }
+    return err;
+}
+
+/* Nodes start and stop in one order, and other guests one by one before them. */
+static int order_named(struct shell *s)
+{
+    char nodes[sizeof s->nodes] = "";
+    bool starts = s->line.verb == OWNER_START;
+    unsigned n = 0;
+    int err = CLI_OK;
+
+    for (unsigned i = 0; i < s->line.n_args; i++) {
+        int number = node_list_number(s->env, s->line.arg[i]);
+
+        if (number < 0 || number > OWNER_ARGS - 1)
+            err = worse(err, run_for(s, s->line.arg[i]));
+        else
+            n += vi_text_item(nodes, sizeof nodes, ",", number ? "%d" : "head", number);
+    }
+    if (!n)
+        return err;
+
+    memcpy(s->nodes, nodes, sizeof nodes);
+    name_guest(s, nodes);
+    if (n > 1)
+        snprintf(s->guest, sizeof s->guest, "%u guests", n);
+
+    const char *outcome = starts ? (n > 1 ? "run" : "runs") : n > 1 ? "are off" : "is off";
+    return worse(err, order(s, starts ? "start" : "stop", outcome));
 }
 
 static int run(struct shell *s, const struct cli_param *login)
@@ -371,14 +476,10 @@ static int run(struct shell *s, const struct cli_param *login)
     cli_get_text(&s->answer, "name", s->env, sizeof s->env);
     cli_print_doubts(&s->answer);
 
-    if (!takes_many_guests(s))
+    name_guest(s, s->line.arg[0]);
+    if (!takes_many_guests(s) || !s->guest[0])
         return run_for(s, s->line.arg[0]);
-
-    for (unsigned i = 0; (!err || err == CLI_FAILED) && (!i || i < s->line.n_args); i++) {
-        int status = run_for(s, s->line.arg[i]);
-        err = status ? status : err;
-    }
-    return err;
+    return s->line.verb == OWNER_REBOOT ? reboot_named(s) : order_named(s);
 }
 
 /* The daemon refuses and records every method that it doesn't have. */

@@ -9,8 +9,8 @@ unsigned provision_count_nodes(const struct provision_job *j)
     return j->n - (j->n && j->item[0].head);
 }
 
-static bool domain_of(const struct provision *m, const struct vi_id *host,
-                      char domain[PROVISION_DOMAIN])
+bool provision_domain_is(const struct provision *m, const struct vi_id *host,
+                         char domain[PROVISION_DOMAIN])
 {
     domain[0] = '\0';
     return m->cfg.hooks.is_abroad && m->cfg.hooks.is_abroad(m->cfg.hooks.arg, host, domain);
@@ -19,7 +19,7 @@ static bool domain_of(const struct provision *m, const struct vi_id *host,
 bool provision_is_abroad(const struct provision *m, const struct vi_id *host)
 {
     char domain[PROVISION_DOMAIN];
-    return domain_of(m, host, domain);
+    return provision_domain_is(m, host, domain);
 }
 
 static bool was_tried(const struct provision_job *j, const char *domain)
@@ -34,7 +34,7 @@ bool provision_has_given_up(const struct provision *m, const struct provision_jo
                             const struct vi_id *host)
 {
     char domain[PROVISION_DOMAIN];
-    return domain_of(m, host, domain) && was_tried(j, domain);
+    return provision_domain_is(m, host, domain) && was_tried(j, domain);
 }
 
 /* ---- by the nodes that exist ---- */
@@ -48,7 +48,7 @@ static unsigned count_existing(const struct provision *m, const struct provision
     for (unsigned i = 1; i <= PROVISION_GUESTS; i++) {
         if (!j->census.taken[i] || !vi_id_is_zero(&j->surplus[i]))
             continue;
-        (void)domain_of(m, &j->census.by[i].host, its);
+        (void)provision_domain_is(m, &j->census.by[i].host, its);
         n += !strcmp(its, domain);
     }
     return n;
@@ -135,7 +135,7 @@ bool provision_is_worth_leaving(const struct provision_job *j)
 static bool may_leave(const struct provision *m, const struct provision_job *j)
 {
     return m->cfg.hooks.domains && provision_count_nodes(j) && !j->item[j->n - 1].fixed &&
-           j->away.n_tried < PROVISION_DOMAINS;
+           !j->start.is_needy && j->away.n_tried < PROVISION_DOMAINS;
 }
 
 static void follow_turn(struct provision_job *j)

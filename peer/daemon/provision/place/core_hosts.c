@@ -173,12 +173,27 @@ unsigned provision_widest_spread(const struct provision *m, const struct provisi
     return n;
 }
 
-/* Chooses a host for the guest. If there is none, returns false, and in `rule` the rule that keeps
- * it from a host with room, or "". */
-static bool place(const struct provision *m, struct provision_job *j, struct provision_item *t,
-                  char rule[POLICY_RULE_TEXT])
+/* A stopped node keeps its host unless it gains clearly, since its disks would be copied. */
+static bool is_to_stay(const struct provision_job *j, const struct provision_item *t,
+                       const struct provision_job_host *own, const struct provision_job_host *best)
 {
-    struct provision_job_host *best = NULL;
+    const struct place_guest g = guest_of(j);
+    struct place_site site = {1, {with_planned(j, own)}};
+    struct place_home here = place_at_home(&g, 1, &site);
+
+    site.host[0] = with_planned(j, best);
+    if (provision_turn_place(j))
+        return suits_turn(j, t, own);
+    return j->start.is_needy || !place_is_worth_leaving(&g, 1, here, &site);
+}
+
+/* Chooses a host for the guest. If there is none, returns NULL, and in `rule` the rule that keeps
+ * it from a host with room, or "". */
+static struct provision_job_host *choose(const struct provision *m, struct provision_job *j,
+                                         const struct provision_item *t,
+                                         char rule[POLICY_RULE_TEXT])
+{
+    struct provision_job_host *best = NULL, *own = NULL;
     bool best_parts = false;
     rule[0] = '\0';
     for (unsigned i = 0; i < j->n_hosts; i++) {
@@ -192,6 +207,7 @@ static bool place(const struct provision *m, struct provision_job *j, struct pro
             continue;
         }
 
+        own = vi_id_equal(&h->h.id, &t->from) ? h : own;
         unsigned broken = kind_broken(j, t, &h->h.id);
         bool parts = broken == POLICY_RULE_TOGETHER;
         if (broken && !parts) {
@@ -201,13 +217,36 @@ static bool place(const struct provision *m, struct provision_job *j, struct pro
             best_parts = parts;
         }
     }
-    if (!best)
+    return own && is_to_stay(j, t, own, best) ? own : best;
+}
+
+/* False for NULL. */
+static bool place(struct provision_item *t, struct provision_job_host *h)
+{
+    if (!h)
         return false;
-    best->planned++;
-    t->host = best->h.id;
+
+    h->planned++;
+    t->host = h->h.id;
     t->placed = true;
     t->since = 0;
     return true;
+}
+
+/* They come first, or others would take their CPUs. So does one whose host hasn't told its load. */
+static void place_those_that_stay(const struct provision *m, struct provision_job *j)
+{
+    char rule[POLICY_RULE_TEXT], domain[PROVISION_DOMAIN];
+
+    for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        struct provision_job_host *own = host_of(j, &t->from);
+
+        (void)provision_domain_is(m, &t->from, domain);
+        if (own && own == choose(m, j, t, rule))
+            (void)place(t, own);
+        else if (!own && !provision_turn_place(j) && !strcmp(domain, j->away.site.domain))
+            t->placed = true;
+    }
 }
 
 /* A host that has no room for one guest has none for the others, as all but the head are alike. */
@@ -294,8 +333,14 @@ static int look_at_hosts(struct provision *m, struct provision_job *j, const cha
                          char why[PROVISION_WHY])
 {
     static struct provision_host h[PROVISION_HOSTS];
+    struct turn_place present = {0};
+
+    for (unsigned i = 0; j->kind == PROVISION_START && i < j->n; i++)
+        turn_place_add(&present, &j->item[i].from);
+
+    const struct turn_place *p = provision_turn_place(j);
     const struct provision_search s = {
-        j->id, j->env, &j->spec, provision_count_nodes(j), domain, provision_turn_place(j)};
+        j->id, j->env, &j->spec, provision_count_nodes(j), domain, p || !present.n ? p : &present};
     int n = m->cfg.hooks.candidates(m->cfg.hooks.arg, &s, h, why);
     if (n < 0)
         return n;
@@ -317,7 +362,7 @@ static int place_guest(struct provision *m, struct provision_job *j, struct prov
     char rule[POLICY_RULE_TEXT] = "";
     bool is_bound = t->fixed || (t->head && j->away.stage == AWAY_FOUND);
 
-    if (!t->placed && (is_bound || !place(m, j, t, rule)))
+    if (!t->placed && (is_bound || !place(t, choose(m, j, t, rule))))
         return has_no_host(j, t, rule, why);
     return 0;
 }
@@ -350,9 +395,11 @@ static void number_in_blocks(const struct provision *m, struct provision_job *j)
 /* Nodes that must be apart go before the others, which might take the last room of a host. */
 static int place_all(struct provision *m, struct provision_job *j, char why[PROVISION_WHY])
 {
-    bool is_first_try = !has_placed_nodes(j);
+    bool is_first_try = j->kind == PROVISION_MAKE && !has_placed_nodes(j);
     int err = 0;
 
+    if (j->kind == PROVISION_START)
+        place_those_that_stay(m, j);
     for (struct provision_item *t = j->item; !err && t < j->item + j->n; t++)
         if (t->head || provision_widest_spread(m, j, t))
             err = place_guest(m, j, t, why);
@@ -387,7 +434,8 @@ int provision_place(struct provision *m, vi_time now, struct provision_job *j,
                     char why[PROVISION_WHY])
 {
     if (j->away.stage == AWAY_UNDECIDED) {
-        if (awaits_newcomers(m, now, j) || look_at_hosts(m, j, "", why))
+        if ((j->kind == PROVISION_MAKE && awaits_newcomers(m, now, j)) ||
+            look_at_hosts(m, j, "", why))
             return VI_EAGAIN;
         provision_choose_domain(m, j);
     }

@@ -2,7 +2,8 @@
  *
  * A MAKE waits after its census, and a START after it has found the nodes. It has a record then,
  * and no lock. Anything may have happened by the time that its turn comes, so it begins again, and
- * passes this point. The wish is repeated until the job is over, which keeps the CPUs for it. Pure;
+ * passes this point. A START that is held back (core_start.c) waits here, too, without a wish.
+ * The wish is repeated until the job is over, which keeps the CPUs for it. Pure;
  * see core.h. */
 #include "peer/daemon/provision/core_internal.h"
 
@@ -12,9 +13,10 @@
 #include "peer/base/amount.h"
 #include "peer/base/err.h"
 
-#define WISH_EVERY (200 * VI_MSEC)
-#define NEVER_MOST (30 * VI_SEC) /* later, the hosts that it would fit may only be away */
-#define ANSWER_DUE (5 * VI_SEC)  /* until then, a missing answer is worth no word */
+#define WISH_EVERY  (200 * VI_MSEC)
+#define COUNT_EVERY (2 * VI_SEC)
+#define NEVER_MOST  (30 * VI_SEC) /* later, the hosts that it would fit may only be away */
+#define ANSWER_DUE  (5 * VI_SEC)  /* until then, a missing answer is worth no word */
 
 _Static_assert(PROVISION_GUESTS <= TURN_NODES, "a place has all nodes");
 
@@ -33,26 +35,6 @@ static bool describe_making(const struct provision *m, const struct provision_jo
         if (j->census.taken[i])
             return false;
     return r->nodes && !j->item[j->n - 1].fixed;
-}
-
-/* A job of which a node runs has its turn already. */
-static bool describe_start(const struct provision *m, const struct provision_job *j,
-                           struct turn_request *r, char domain[PROVISION_DOMAIN])
-{
-    const struct provision_hooks *h = &m->cfg.hooks;
-
-    *r = (struct turn_request){.kind = TURN_WISH_START};
-    for (const struct provision_item *t = j->item; t < j->item + j->n; t++) {
-        if (!t->head && t->state == GUEST_RUNNING)
-            return false;
-        if (t->head || t->done)
-            continue;
-
-        if (!r->at.n && h->is_abroad)
-            (void)h->is_abroad(h->arg, &t->host, domain);
-        turn_place_add(&r->at, &t->host);
-    }
-    return r->at.n > 0;
 }
 
 static bool is_job(const struct provision *m, const struct provision_job *j)
@@ -87,17 +69,19 @@ static void begin_waiting(struct provision *m, vi_time now, struct provision_job
 
 bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_job *j)
 {
-    struct turn_request r;
     char domain[PROVISION_DOMAIN] = "";
-    bool takes_turn = j->kind == PROVISION_MAKE
-                          ? describe_making(m, j, &r)
-                          : j->kind == PROVISION_START && describe_start(m, j, &r, domain);
+    struct turn_request r = {TURN_WISH_NONE};
+    bool is_held = j->kind == PROVISION_START && provision_is_held(m, j);
+
+    if (j->kind == PROVISION_START && !is_held)
+        r = provision_start_request(m, j, domain);
+    bool takes_turn = j->kind == PROVISION_MAKE ? describe_making(m, j, &r) : r.kind;
 
     if (!takes_turn || !is_job(m, j)) {
         provision_turn_end(m, j);
-        return false;
+        r = (struct turn_request){TURN_WISH_NONE};
     }
-    if (j->turn.has_come)
+    if (!is_held && (r.kind == TURN_WISH_NONE || j->turn.has_come))
         return false;
 
     j->turn.request = r;
@@ -108,14 +92,14 @@ bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_jo
 
 /* ---- the wish ---- */
 
-/* A job waits a second time only after another domain has let it down. */
+/* A MAKE waits a second time only after another domain has let it down. */
 static void wish(struct provision *m, vi_time now, struct provision_job *j)
 {
     struct provision_turn *t = &j->turn;
 
     memcpy(&t->request.attempt, j->id.b, sizeof t->request.attempt);
     t->request.attempt += t->tries;
-    t->request.was_refused = t->tries > 1;
+    t->request.was_refused = j->kind == PROVISION_MAKE ? t->tries > 1 : j->away.retries;
     t->request.waited_s = (uint32_t)((now - t->since) / VI_SEC);
     m->cfg.hooks.wish(m->cfg.hooks.arg, &j->env, &t->request, t->nodes_in);
 }
@@ -132,7 +116,7 @@ void provision_turn_end(struct provision *m, struct provision_job *j)
 
 /* ---- waiting ---- */
 
-static void stop_waiting(struct provision *m, vi_time now, struct provision_job *j)
+static void stop_waiting(struct provision *m, vi_time now, struct provision_job *j, bool has_come)
 {
     j->why[0] = '\0';
     if (provision_jobs_at_work(m, true) >= PROVISION_JOBS) {
@@ -145,8 +129,9 @@ static void stop_waiting(struct provision *m, vi_time now, struct provision_job 
     } else {
         provision_job_forget(m, j); /* from here on, a restart repeats the order */
         provision_order_look(now, j);
+        j->away.retries = false;
     }
-    j->turn.has_come = true;
+    j->turn.has_come = has_come;
 }
 
 static void heed_verdict(struct provision *m, vi_time now, struct provision_job *j)
@@ -156,8 +141,8 @@ static void heed_verdict(struct provision *m, vi_time now, struct provision_job 
     char why[PROVISION_WHY];
 
     m->cfg.hooks.verdict(m->cfg.hooks.arg, &j->env, &t->verdict);
-    if (v->is == TURN_HAS_COME) {
-        stop_waiting(m, now, j);
+    if (v->is == TURN_HAS_COME || v->why == TURN_WHY_CHANGED) {
+        stop_waiting(m, now, j, v->is == TURN_HAS_COME);
     } else if (v->is == TURN_NEVER_FITS && now - t->since < NEVER_MOST) {
         snprintf(why, sizeof why, "%s can never have its turn: %s", j->name, t->verdict.why);
         fail(m, j, why);
@@ -166,22 +151,37 @@ static void heed_verdict(struct provision *m, vi_time now, struct provision_job 
     }
 }
 
+/* The survey counts the vCPUs that run. */
+static void await_release(struct provision *m, vi_time now, struct provision_job *j)
+{
+    if (now >= j->search.began + COUNT_EVERY && provision_terms_of(m, j).most_vcpus)
+        provision_survey(m, now, j);
+    if (!provision_is_held(m, j))
+        stop_waiting(m, now, j, false);
+}
+
 void provision_turn_tick(struct provision *m, vi_time now, struct provision_job *j)
 {
-    if (j->turn.request.kind == TURN_WISH_NONE || now < j->turn.again)
+    bool wishes = j->turn.request.kind != TURN_WISH_NONE;
+    if (now < j->turn.again)
         return;
 
     j->turn.again = now + WISH_EVERY;
-    wish(m, now, j);
+    if (wishes)
+        wish(m, now, j);
     if (j->phase != JOB_WAITING)
         return;
 
     if (provision_has_lost_env(m, now, j))
         fail(m, j, "the environment was removed meanwhile");
-    else if (is_job(m, j))
+    else if (wishes && is_job(m, j))
         heed_verdict(m, now, j);
-    else if (m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env))
-        stop_waiting(m, now, j); /* its `run-time` was taken off */
+    else if (!m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env))
+        return;
+    else if (wishes)
+        stop_waiting(m, now, j, false); /* its `run-time` was taken off */
+    else
+        await_release(m, now, j);
 }
 
 void provision_turn_resume(struct provision *m, vi_time now, struct provision_job *j)
@@ -192,7 +192,7 @@ void provision_turn_resume(struct provision *m, vi_time now, struct provision_jo
     j->turn.is_noted = true;
     if (j->kind == PROVISION_MAKE)
         (void)describe_making(m, j, &j->turn.request);
-    else
+    else if (j->turn.request.nodes)
         j->turn.request.kind = TURN_WISH_START;
 }
 
@@ -200,5 +200,5 @@ void provision_turn_resume(struct provision *m, vi_time now, struct provision_jo
 
 const struct turn_place *provision_turn_place(const struct provision_job *j)
 {
-    return j->turn.has_come ? &j->turn.verdict.is.place : NULL;
+    return j->turn.has_come && j->turn.verdict.is.place.n ? &j->turn.verdict.is.place : NULL;
 }

@@ -38,19 +38,28 @@ bool provision_is_unstarted(struct daemon *d, const struct hv_guest *g)
            !is_known_to_policy(d, g);
 }
 
-/* The policy's figures, and the guests that were promised or made since. */
+/* The policy's figures, with the guests that were promised or made since, and without those that
+ * have stopped. */
 static struct policy_load own_load(struct daemon *d)
 {
     struct policy_load l = *policy_own_load(d->policy);
-    double vcpus = promised_pct(d) / PROVISION_PCT_VCPU, pct;
+    double vcpus = promised_pct(d) / PROVISION_PCT_VCPU;
+    double demand_pct = policy_unmanaged_pct(d->policy), dormant_pct;
     uint64_t kb;
 
-    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+    (void)host_promised(d, HOST_BY_ANY, &kb, &dormant_pct);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        struct policy_claim claim = policy_claim(d->policy, daemon_now(), &g->uuid);
+
+        demand_pct += claim.demand_pct;
+        dormant_pct += claim.dormant_pct;
         if (envs_of_guest(d, g) && g->state != HV_SHUTDOWN && !is_known_to_policy(d, g))
             vcpus += g->vcpus;
-    l.dormant_pct = fmax(l.dormant_pct - d->provision->snapshot_pct, 0) + 100 * vcpus;
+    }
+    l.demand_pct = fmin(l.demand_pct, demand_pct);
+    l.dormant_pct = fmin(fmax(l.dormant_pct - d->provision->snapshot_pct, 0), dormant_pct);
+    l.dormant_pct += 100 * vcpus;
 
-    (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
     l.free_kb = vi_excess(l.free_kb, host_promised_since(d, kb));
     return l;
 }

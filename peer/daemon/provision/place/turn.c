@@ -1,9 +1,13 @@
 /* Connects the jobs that wait (core_turn.c) with the domain's queue. The core knows other domains
- * by their names, and the queue by their keys. */
+ * by their names, and the queue by their keys. Also answers what a start asks (core_start.c). */
 #include "peer/daemon/provision/internal.h"
 
 #include <stdio.h>
+#include <string.h>
 
+#include "peer/base/fail.h"
+#include "peer/daemon/apart/apart.h"
+#include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/queue/queue.h"
 
 bool provision_is_job(void *daemon, const struct vi_id *env)
@@ -43,4 +47,71 @@ vi_time provision_wall(void *daemon)
 {
     (void)daemon;
     return vi_clock_wall();
+}
+
+/* ---- stopped nodes ---- */
+
+void provision_terms(void *daemon, const struct vi_id *env, struct provision_terms *out)
+{
+    struct daemon *d = daemon;
+    const struct env *e = envs_by_id(d, env);
+    const struct federation_domain *f = envmove_ordered_to(d, env);
+    char why[PROVISION_WHY];
+    if (!e)
+        return;
+
+    out->may_send = !net_check_change_right(d, why, sizeof why);
+    out->is_automatic = !strcmp(d->cfg.mode, "auto") && !host_paused(d);
+    out->most_vcpus = e->grant.max_running_vcpus;
+    out->on_lan = env_is_lan(&e->def) || e->attached;
+    if (f)
+        snprintf(out->sent_to, sizeof out->sent_to, "%s", f->trust.with.domain);
+}
+
+bool provision_may_leave(void *daemon, const struct vi_id *guest, uint32_t *disk_mib)
+{
+    struct daemon *d = daemon;
+    struct guest_status s = guest_status(d->keeper, guest);
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
+    if (!host_find_by_id(d, guest, &g) || !g.kept || !guest_stays_off(&s))
+        return false;
+
+    for (unsigned n = found_disks(&g, disks), i = 0; i < n; i++) {
+        const struct disk_info *k =
+            disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &disks[i].id) : NULL;
+
+        *disk_mib += k ? (uint32_t)(k->record.sectors / 2048) : 0;
+    }
+    return queue_is_free_to_go(d, &g) && !handover_off_obstacle(d, &g.kept->is) &&
+           !guest_may_be_recovered(g.kept, daemon_now()) && !apart_withholds(d, guest) &&
+           vi_id_is_zero(&g.kept->is.recovered_on) && !host_draining(d);
+}
+
+int provision_send(void *daemon, const struct vi_id *env, const struct vi_id *guest,
+                   const struct vi_id *to, char why[PROVISION_WHY])
+{
+    struct daemon *d = daemon;
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    uint32_t disk_mib = 0;
+
+    if (vi_id_equal(to, &d->me.id)) {
+        provision_take_part(d, envs_by_id(d, env));
+        return 0;
+    }
+    if (host_is_moving(d, guest))
+        return handover_hangs(d, guest)
+                   ? vi_fail(VI_ETIMEDOUT, why, PROVISION_WHY, "its migration has no answer")
+                   : VI_EAGAIN;
+    if (!g || g->is.want == WANT_NOTHING)
+        return 0;
+    if (g->is.origin != ORIGIN_MADE || !vi_id_equal(&g->is.env, env) ||
+        !provision_may_leave(d, guest, &disk_mib))
+        return vi_fail(VI_ESTATE, why, PROVISION_WHY, "it can't migrate any more");
+    return d->provision->send(d, guest, to, why, PROVISION_WHY);
+}
+
+void provision_use_sender(struct daemon *d, provision_sender *send)
+{
+    d->provision->send = send;
 }

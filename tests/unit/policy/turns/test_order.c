@@ -333,6 +333,40 @@ static void test_stopped_nodes_migrate_to_free_cpus_before_they_start(void **sta
     assert_int_equal(j->parkings + other->parkings, 0);
 }
 
+static void test_stopped_nodes_that_crowd_one_host_are_spread(void **state)
+{
+    (void)state;
+    open_world(2, 0);
+    struct job *j = define_stopped_on(0);
+
+    for (; j->nodes < 4; j->nodes++)
+        add_node(j, 0)->is_stopped = true;
+    ask_for_turn(j, TURN_WISH_START);
+    RUN_UNTIL(runs(j), SOON);
+    assert_int_equal(j->migrations, 2);
+}
+
+static void test_further_nodes_wait_for_free_cpus_and_park_nobody(void **state)
+{
+    (void)state;
+    open_world(2, 0);
+    struct job *other = begin((struct job){.run_time_s = 9 * HOUR});
+    struct job *j = begin((struct job){.nodes = 2, .vcpus = 4, .run_time_s = HOUR});
+
+    run_for(2 * PERIOD);
+    for (; j->nodes < 4; j->nodes++)
+        add_node(j, number_of(&j->node[0].host->id))->is_stopped = true;
+    ask_for_turn(j, TURN_WISH_START);
+    run_for(VI_MIN);
+    assert_int_equal(j->stage, WAITS);
+    assert_int_equal(j->verdict.why, TURN_WHY_JOBS);
+
+    end_job(other);
+    RUN_UNTIL(j->stage == EXISTS && runs(j), 4 * PERIOD);
+    assert_int_equal(j->migrations, 2);
+    assert_int_equal(j->parkings + other->parkings, 0);
+}
+
 static void test_a_cancelled_job_leaves_the_queue(void **state)
 {
     (void)state;
@@ -570,6 +604,8 @@ int main(void)
         WORLD_TEST(test_a_failed_migration_is_tried_again_later),
         WORLD_TEST(test_an_idle_job_loses_its_turn_and_a_busy_one_gets_it),
         WORLD_TEST(test_stopped_nodes_start_where_they_are),
+        WORLD_TEST(test_stopped_nodes_that_crowd_one_host_are_spread),
+        WORLD_TEST(test_further_nodes_wait_for_free_cpus_and_park_nobody),
         WORLD_TEST(test_stopped_nodes_migrate_to_free_cpus_before_they_start),
         WORLD_TEST(test_a_cancelled_job_leaves_the_queue),
         WORLD_TEST(test_a_cancelled_job_gives_its_place_back),

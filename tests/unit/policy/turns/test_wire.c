@@ -59,7 +59,6 @@ static void draw_room(struct turn_room *r)
 static void draw_report(struct turn_report *r)
 {
     r->running = up_to(1024);
-    r->stopped = up_to(1024);
     r->vcpus = up_to(65536);
     r->kb = draw_bits(42);
     r->node_vcpus = up_to(TURN_VCPUS);
@@ -79,7 +78,6 @@ static void draw_order(struct turn_order *o)
 {
     o->has_turn = up_to(1);
     o->parks = up_to(1);
-    o->counts_stopped = up_to(1);
     draw_id(&o->parked_for);
     draw_part(&o->part);
     o->all_nodes = up_to(1024);

@@ -217,7 +217,7 @@ static inline bool hook_terms(void *arg, const struct vi_id *env, struct turn_te
     return j;
 }
 
-static inline unsigned hook_guests(void *arg, bool with_stopped, const struct turn_guest **out)
+static inline unsigned hook_guests(void *arg, const struct turn_guest **out)
 {
     const struct host *h = arg;
     unsigned n = 0;
@@ -225,12 +225,11 @@ static inline unsigned hook_guests(void *arg, bool with_stopped, const struct tu
     for (unsigned i = 0; i < h->n; i++) {
         const struct node *x = h->guest[i];
 
-        if (with_stopped || !x->is_stopped)
+        if (!x->is_stopped)
             w.listed[n++] = (struct turn_guest){.uuid = x->uuid,
                                                 .env = x->job->id,
                                                 .is_of_job = x->job->run_time_s,
                                                 .is_head = x->is_head,
-                                                .is_stopped = x->is_stopped,
                                                 .is_parked = x->is_parked,
                                                 .is_migrating = x->goes_to,
                                                 .is_movable = !x->job->is_pinned,

@@ -70,7 +70,10 @@ static inline void ask_for_turn(struct job *j, enum turn_wish_kind kind)
                                        .kb = j->gib * GIB,
                                        .apart = j->apart};
     EACH_NODE (j, x)
-        turn_place_add(&j->request.at, &x->host->id);
+        if (x->is_stopped)
+            turn_place_add(&j->request.at, &x->host->id);
+        else
+            j->request.nodes--;
     wish(j);
 }
 
@@ -112,7 +115,23 @@ static inline bool is_place_usable(const struct job *j)
         if (can_talk(h, &w.host[j->asker]) || h == &w.host[j->asker])
             nodes += here * j->gib * GIB <= free_kb(h) ? here : 0;
     }
-    return nodes == j->nodes;
+    return nodes == j->request.nodes;
+}
+
+/* The asker does that, and not the core. */
+static inline void send_stopped_nodes(struct job *j)
+{
+    unsigned h = 0, sent = 0;
+
+    EACH_NODE (j, x) {
+        if (!x->is_stopped)
+            continue;
+        while (sent == turn_place_nodes_on(&j->verdict.place, &w.host[h].id))
+            h++, sent = 0;
+        sent++;
+        j->migrations += x->host != &w.host[h];
+        put(x, &w.host[h]);
+    }
 }
 
 static inline void make_nodes(struct job *j)
@@ -127,6 +146,7 @@ static inline void make_nodes(struct job *j)
     for (unsigned h = 0; j->request.kind == TURN_WISH_MAKE && h < w.n_hosts; h++)
         for (unsigned n = turn_place_nodes_on(&j->verdict.place, &w.host[h].id); n > 0; n--)
             add_node(j, h);
+    send_stopped_nodes(j);
     EACH_NODE (j, x) {
         x->is_stopped = false;
         x->started_at = w.now;
@@ -155,7 +175,7 @@ static inline void await_turn(struct job *j)
 static inline void end_migration(struct node *x)
 {
     struct host *from = x->host, *to = x->goes_to;
-    bool fits = x->is_stopped || x->job->gib * GIB <= free_kb(to);
+    bool fits = x->job->gib * GIB <= free_kb(to);
 
     x->goes_to = NULL;
     if (!fits || !can_talk(from, to) || happens(w.failing_moves)) {

@@ -294,7 +294,7 @@ static const char *const wrong[] = {
     "env create a --guests 1 --kernel k --disk 10",
     "env create a --guests 1 --kernel k --copy a:b",
     "env create a --guests 1 --kernel k --disk 1G --disk 1G --disk 1G --disk 1G --disk 1G",
-    "env stop a b",
+    "env remove a b",
     "status extra",
     "explain",
     "env",

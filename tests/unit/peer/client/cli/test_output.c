@@ -45,7 +45,7 @@ static const char times[] = "{'not_after': 1700000000,"
 static void test_wide_table(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("members", wide), CLI_OK);
+    assert_int_equal(run("members host1", wide), CLI_OK);
     says(out, LONG_NAME "  00112233  alive  [2001:db8:1234:5678:9abc:def0:1234:5678]:7946");
     says(out, "1000 GiB  -     balance");
     says(out, LONG_MAY "  -  ");

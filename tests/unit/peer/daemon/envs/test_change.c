@@ -24,6 +24,8 @@ static struct env_change largest(enum env_part part)
         memset(c.is.domain, 'a', ENV_DOMAIN_MAX - 1);
     if (part == ENV_PART_CHOSEN)
         c.is.chosen = (struct guest_choice){.kind = CHOICE_ONLY, .n = CHOICE_GUESTS};
+    if (part == ENV_PART_SHARES)
+        c.is.number = ENV_SHARES_MAX;
     if (part == ENV_PART_KEYS)
         c.is.n_keys = GRANT_KEYS;
     if (part == ENV_PART_RULE)

@@ -24,11 +24,25 @@ static void test_options_stand_anywhere(void **state)
     assert_false(owner_line_parse(&l, "resize 1,000 --yes"));
 }
 
+static void test_lists_as_slurm_writes_them(void **state)
+{
+    struct owner_line l;
+    (void)state;
+
+    assert_true(owner_line_parse(&l, "start job-[1-4,7],job-head --run-time 2h 9-10"));
+    assert_int_equal(l.n_args, 8);
+    assert_string_equal(l.arg[4], "job-7");
+    assert_string_equal(l.arg[7], "10");
+    assert_string_equal(l.run_time, "2h");
+    assert_true(owner_line_parse(&l, "snapshot 1 1-3") && l.n_args == 2);
+}
+
 static void test_what_is_refused(void **state)
 {
     static const char *const lines[] = {
-        "resize",   "resize +2",     "resize 4294967297", "resize 1 2", "console",    "stop ''",
-        "stop a/b", "start --force", "show --env",        "bash",       "show\033[2J"};
+        "resize",      "resize +2",     "resize 4294967297", "resize 1 2", "console",
+        "stop ''",     "stop a/b",      "start --force",     "show --env", "bash",
+        "show\033[2J", "stop a-[1-66]", "stop a-[1",         "stop a]",    "console a-[1]"};
     struct owner_line l;
     (void)state;
 
@@ -48,6 +62,10 @@ static void test_random_lines(void **state)
                                         "=",
                                         " ",
                                         "8",
+                                        "[",
+                                        "]",
+                                        "1-9",
+                                        ",",
                                         "/",
                                         "\xff",
                                         "a-name-of-which-two-are-too-long-for-a-word"};
@@ -66,6 +84,7 @@ static void test_random_lines(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_options_stand_anywhere),
+                                       cmocka_unit_test(test_lists_as_slurm_writes_them),
                                        cmocka_unit_test(test_what_is_refused),
                                        cmocka_unit_test(test_random_lines)};
     return cmocka_run_group_tests(tests, NULL, NULL);
