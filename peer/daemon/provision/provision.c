@@ -108,7 +108,6 @@ static unsigned others(void *arg, const struct vi_id *id, struct vi_id *out, uns
     unsigned n = 0;
     if (gossip_alive(d->gossip) > PROVISION_HOSTS)
         return 0;
-
     for (size_t pos = 0; n < most && gossip_member_next(d->gossip, &pos, &m);)
         if (!m.self && member_may_live(&m) && !(e && envs_has_host(e, &m.id)))
             out[n++] = m.id;
@@ -136,7 +135,6 @@ static const char *host_name(void *arg, const struct vi_id *host)
 static bool is_revoked(void *arg, const struct vi_id *host)
 {
     const struct daemon *d = arg;
-
     return keyring_revoked(d->keyring, host);
 }
 
