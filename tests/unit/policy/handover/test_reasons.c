@@ -10,7 +10,7 @@ static void fails(unsigned n, enum handover_event_kind kind, int err, const char
 }
 
 /* Its suspend fails. It finds the guest running, and says ABORT. */
-static void source_gives_up(void)
+static void let_the_source_give_up(void)
 {
     fails(0, HANDOVER_EV_HV, VI_EIO, "saving failed");
     tell(0, HANDOVER_EV_PERSISTED, 0);
@@ -32,7 +32,7 @@ static void the_memory_stream_is_cut(void **state)
     to_the_stream();
     fails(1, HANDOVER_EV_HV, VI_EIO, "no bridge");
     fails(0, HANDOVER_EV_STREAM, VI_EIO, "reset");
-    source_gives_up();
+    let_the_source_give_up();
     assert_string_equal(reported(), "saving failed; the destination says: no bridge");
 }
 
@@ -46,7 +46,7 @@ static void a_long_reason_displaces_the_symptom(void **state)
     to_the_stream();
     fails(1, HANDOVER_EV_HV, VI_EIO, why);
     fails(0, HANDOVER_EV_CANCEL, VI_EIO, "the stream of a disk was cut");
-    source_gives_up();
+    let_the_source_give_up();
     assert_string_equal(reported(), said);
 }
 
@@ -55,7 +55,7 @@ static void the_destination_only_obeys(void **state)
     (void)state;
     to_the_stream();
     fails(0, HANDOVER_EV_CANCEL, VI_EIO, "the stream of a disk was cut");
-    source_gives_up();
+    let_the_source_give_up();
     fails(1, HANDOVER_EV_HV, VI_EIO, "the stream has ended");
     assert_string_equal(reported(), "the stream of a disk was cut");
 }
@@ -68,7 +68,7 @@ static void the_source_knows_why(void **state)
     fails(0, HANDOVER_EV_STREAM, VI_EIO, "reset");
     fails(0, HANDOVER_EV_CANCEL, VI_EIO, "the stream of a disk was cut");
     fails(1, HANDOVER_EV_HV, VI_EIO, "the stream has ended");
-    source_gives_up();
+    let_the_source_give_up();
     assert_string_equal(reported(), "cancelled");
 }
 
@@ -77,7 +77,7 @@ static void the_next_handover_has_another_epoch(void **state)
 {
     (void)state;
     to_the_stream();
-    source_gives_up();
+    let_the_source_give_up();
     uint64_t first = last[HANDOVER_FX_STATE].epoch;
 
     assert_int_equal(begin(2), 0);
