@@ -28,7 +28,7 @@ TABLE = {
     "locate": "owner",
     "usage": "owner expired",
     "queue": "owner other expired",
-    "explain": "owner other expired",
+    "explain": "owner other expired home",
     "env.resize": "owner",
     "env.stop": "owner",
     "env.start": "owner",
