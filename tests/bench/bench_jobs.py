@@ -159,11 +159,14 @@ def experiments(case: str, log: list[jobs_streams.Job] | None, seed: int) -> lis
     streams = [jobs_streams.made_up(seed, n) if log is None else jobs_streams.of_log(log, n) for n in numbers]
     if not any(jobs for stream in streams for jobs in stream):
         sys.exit(f"the log has no jobs on the days of the streams {numbers}")
-    return [jobs_cases.of_stream(sites, stream) for stream in streams if any(stream)] + [jobs_cases.peaks()] * (case == "mixed")
+    peaks = [jobs_cases.peaks()] if case == "mixed" else []
+    return [jobs_cases.of_stream(sites, stream) for stream in streams if any(stream)] + peaks
 
 
 def systems_of(case: str, wanted: list[str]) -> list[str]:
-    """Only streams have estimates, and the planner would take hours for a busy one. Only Violin knows that sites differ."""
+    """Only streams have estimates, and the planner would take hours for a busy one.
+
+    Only Violin knows that sites differ."""
     systems = ["violin"] if case == "busy" else SHARING
     systems = systems + (WITH_ESTIMATES if case in jobs_cases.SITES_OF_CASE else [])
     systems = ["violin", "violin-turns"] if case == "mixed" else systems

@@ -8,7 +8,8 @@ from jobs_streams import SITES, Stream
 COMMON = ["dom0 2%", "place"]
 TALK = "syncs 10 exchange 1MB/s"
 PAPER_CPUS = (1, 2, 4, 8, 64)
-# The first site has the oldest CPUs, and lends little. The last one has a newer Xen, from which no guest migrates to the others.
+# The first site has the oldest CPUs, and lends little.
+# The last one has a newer Xen, from which no guest migrates to the others.
 MIXED = "features 0 lends 8", "features 1 lends 12", "features 1 xen 1"
 
 
@@ -69,7 +70,9 @@ def of_paper(scenario: str, cpus: int) -> list[str]:
 
 
 def peaks() -> list[str]:
-    """Each of the mixed sites in turn has twice its work for a while. Then its guests idle, and should be at home in the end."""
+    """Each of the mixed sites in turn has twice its work for a while.
+
+    Then its guests idle, and should be at home in the end."""
     lines = ["run 240h", "link 10Gb/s", *COMMON]
     lines += [f"domain D{site} hosts 2 cpus 8 memory 128GB {MIXED[site]}" for site in range(SITES)]
     for site in range(SITES):

@@ -130,7 +130,8 @@ def nothing_else_is_reached():
     with open(os.path.join(ROOT, "peer/daemon/methods.c")) as f:
         methods = [m for m, rest in re.findall(r'\{"([a-z.]+)", (\w+,[^}]*)\}', f.read()) if "UNROUTED" not in rest]
     of_guests = {"guest." + m for m in "show start stop reboot remove console screen file backup lock unlock".split()}
-    allowed = of_guests | {"explain", "handover.show", "handover.cancel", "disk.remove", "env.move.show", "env.move.cancel"}
+    allowed = of_guests | {"explain", "handover.show", "handover.cancel", "disk.remove", "env.move.show",
+                           "env.move.cancel"}
     assert len(methods) > 100
     for method, error in zip(methods, errors_at(venus, [(m, {}) for m in methods])):
         assert ("of your domain" if method in allowed else "doesn't allow another domain") in error, (method, error)

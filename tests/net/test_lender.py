@@ -81,7 +81,8 @@ def a_partner_can_get_more():
     for h in earth, second:
         h.stop()
     second.start()
-    assert re.search(r"venus in earth: \S+ of 3 guests, \S+ of 4 CPUs, \S+ of 1 GiB, CPU share 30 %", second.violin("domains").stdout)
+    assert re.search(r"venus in earth: \S+ of 3 guests, \S+ of 4 CPUs, \S+ of 1 GiB, CPU share 30 %",
+                     second.violin("domains").stdout)
 
 
 with lab:

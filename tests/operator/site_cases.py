@@ -121,7 +121,8 @@ def both_domains_warn_of_a_return_that_keeps_failing(world):
     must(world, clerk, f"env remove {clerk.name}job --force")
     must(world, clerk, "mode --domain auto")
     for hosts in world.home, world.away:
-        wait_for("it warns", lambda: "return of environment e to home keeps failing" in warnings_of(hosts), 1800, every=10)
+        wait_for("it warns", lambda: "return of environment e to home keeps failing" in warnings_of(hosts), 1800,
+                 every=10)
     assert not logged(world, "did not migrate")
 
     must(world, clerk, "env remove e --force")
