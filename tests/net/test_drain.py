@@ -93,7 +93,7 @@ def one_cannot():
         wait_for("another peer", lambda: h1.pid_of("peer-child") not in (None, old) and h1.status(), 30)
         r = h1.json("drain")
         assert not r["guests"] and not r["drained"], r
-        assert h1.status()["draining"] == "yes" and "isn't known yet" in h1.violin("drain").stdout
+        assert h1.status()["draining"] == "yes" and "checking whether" in h1.violin("drain").stdout
     finally:
         os.kill(agent, signal.SIGCONT)
     wait_for("it knows them", lambda: set(left()) == {"huge"}, 60)
