@@ -268,6 +268,10 @@ static bool fits_here(struct daemon *d, const struct kept_guest *g)
 
     (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
     kb += ordered_kb(d);
+
+    /* Guests that have started since the policy's last evaluation show only in Xen's figure. */
+    if (kb + needs.kb > host_machine(d)->free_kb + policy_reclaimable_kb(d->policy))
+        return false;
     return policy_can_take(d->policy, &needs, kb, pct, 0, why, sizeof why) != VI_EFULL;
 }
 
