@@ -242,6 +242,7 @@ class Grant(Setting):
     kind, key, values, arguments, weight = "env grant", "owner", ["ann", "bob"], "--owner {}", 0.5
 
     def choose(self, state):
+        self.lane.orders_on_owners[self.env] += 1
         path = Path(self.lane.folder, "key.pub")
         if not path.exists():
             path.write_text(SSH_KEY + "\n")
@@ -250,6 +251,10 @@ class Grant(Setting):
 
 class Ungrant(Setting):
     kind, key, values, arguments = "env ungrant", "owner", [None], ""
+
+    def choose(self, state):
+        self.lane.orders_on_owners[self.env] += 1
+        return super().choose(state)
 
 
 class Rule(Setting):

@@ -2,6 +2,7 @@
 
 A round is one command or two at once. Then the lane waits for rest, and compares what it sees with the model. During
 an outage not everything can be seen, so the round goes on with further commands until the host is back."""
+import collections
 import contextlib
 import itertools
 import os
@@ -58,6 +59,7 @@ class Lane:
         self.removed, self.lives, self.history = set(), itertools.count(1), []
         self.invited = None  # the host whose outage it waits for
         self.conditions, self.is_locking = {}, False
+        self.orders_on_owners = collections.Counter()
 
     def run(self):
         while not self.world.ending.is_set():

@@ -156,6 +156,12 @@ def jobs_beside(case):
     return jobs
 
 
+@explains("the former owner may still get into these guests")
+def may_have_had_an_owner(case):
+    """A withdrawal counts, too: its host may not have heard of the grant that it ends."""
+    return case.is_a("env grant") and case.action.lane.orders_on_owners[case.action.env] > 1
+
+
 @explains("can't have an owner, since QEMU serves it as root")
 def is_an_emulated_pc(case):
     return case.is_a("env grant") and case.action.lane.has_discs
