@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""check_cpus.py PROGRAM [FACT…]: on real Xen, two hosts with different CPUs. host1 has AVX2, and host2 lacks it.
+"""check_cpus.py PROGRAM [FACT…]: on real Xen, two hosts with different CPUs. host1 has SSE4, and host2 lacks it.
 
 A guest that is made on host1 goes to host2 and back. While it is busy and talks, Xen's rate limit is lifted.
 Facts and figures: build/xen/cpus.json."""
@@ -16,7 +16,8 @@ from facts import fact, wait_for  # noqa: E402
 from images import CMDLINE, SELDOM  # noqa: E402
 from xenlab import XenLab  # noqa: E402
 
-NEWER = "qemu64,+npt,+ssse3,+sse4.1,+sse4.2,+xsave,+xsaveopt,+avx,+avx2"
+# With XSAVE, which AVX needs, the programs of dom0 crash at random in QEMU 7.2 once a guest computes.
+NEWER = "qemu64,+npt,+ssse3,+sse4.1,+sse4.2"
 NODE = "--kernel vmlinux.gz --ramdisk vectors.cpio --memory 96 --max-memory 96 --network 10.9.0.0/24"
 lab = h1 = h2 = None
 
@@ -74,7 +75,7 @@ def starts():
 def leaves_and_returns():
     """a guest that is made on the newer host migrates to the other and back, while a program uses its best vectors"""
     time.sleep(10)  # nothing shows when a host has asked for the other's CPU
-    assert "AVX2" in (made := make("web")), made
+    assert "SSE4" in (made := make("web")).upper(), made
     assert start_program(h1, "web-1") == "sse2"
     for source, destination in (h1, h2), (h2, h1):
         source.violin(f"migrate web-1 {destination.name} --force")
@@ -109,10 +110,10 @@ def reboots_alike():
 
 @fact
 def keeps_all_features():
-    """with `all-cpu-features` the program takes AVX2, and `guests` names its guest"""
+    """with `all-cpu-features` the program takes SSE4, and `guests` names its guest"""
     h1.violin("env remove web --force")
     make("all", "--all-cpu-features yes")
-    assert start_program(h1, "all-1") == "avx2"
+    assert start_program(h1, "all-1") == "sse4"
     assert "no other host can take it" in h1.violin("guests")
 
 

@@ -3,29 +3,29 @@
 #include <stdio.h>
 #include <time.h>
 
-typedef int vector __attribute__((vector_size(32)));
+typedef unsigned vector __attribute__((vector_size(32)));
 
 static volatile vector sum;
 
-__attribute__((target("avx2"))) static void add_by_avx2(void)
+__attribute__((target("sse4.1"))) static void add_by_sse4(void)
 {
-    sum += (vector){1, 2, 3, 4, 5, 6, 7, 8};
+    sum = sum * sum + (vector){1, 2, 3, 4, 5, 6, 7, 8};
 }
 
 static void add_by_sse2(void)
 {
-    sum += (vector){1, 2, 3, 4, 5, 6, 7, 8};
+    sum = sum * sum + (vector){1, 2, 3, 4, 5, 6, 7, 8};
 }
 
 int main(void)
 {
-    const int has_avx2 = __builtin_cpu_supports("avx2");
+    const int has_sse4 = __builtin_cpu_supports("sse4.1");
 
     for (unsigned second = 0;; second++) {
         for (time_t began = time(NULL); time(NULL) == began;)
             for (int i = 0; i < 10000; i++)
-                (has_avx2 ? add_by_avx2 : add_by_sse2)();
-        printf("adds by %s: %u\n", has_avx2 ? "avx2" : "sse2", second);
+                (has_sse4 ? add_by_sse4 : add_by_sse2)();
+        printf("adds by %s: %u\n", has_sse4 ? "sse4" : "sse2", second);
         fflush(stdout);
     }
 }
