@@ -12,7 +12,7 @@ a, b = lab.hosts
 
 
 def start_as_systemd(h):
-    """The peer with a socket that stands for systemd's; what it says there is in the list."""
+    """Starts the peer with a socket that stands for systemd's, and waits as systemd does. Returns what the peer has said there."""
     path = os.path.join(h.dir, "notify")
     s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     s.bind(path)
@@ -20,14 +20,14 @@ def start_as_systemd(h):
     h.log = open(os.path.join(h.dir, "log"), "ab")
     h.proc = subprocess.Popen(["ip", "netns", "exec", h.ns, h.program, "-c", h.conf, "peer"], stdout=h.log, stderr=h.log,
                               stdin=subprocess.DEVNULL, env={**os.environ, "NOTIFY_SOCKET": path}, start_new_session=True)
-    return s
+    with s:
+        return s.recv(4096).decode() + s.recv(4096).decode()
 
 
 @test
 def service_first():
     """systemd starts the service before there is a domain: it says what it waits for, and init, invite and join need nothing else"""
-    notify = start_as_systemd(a)
-    said = notify.recv(4096).decode() + notify.recv(4096).decode()
+    said = start_as_systemd(a)
     assert "READY=1" in said and "violin init" in said and "violin join" in said, said
     r = a.violin("status", check=False)
     assert r.returncode == 3 and "in no domain yet" in r.stderr and "violin join TOKEN" in r.stderr, r
