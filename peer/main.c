@@ -147,8 +147,6 @@ static int run_agent(const char *config_file)
 static void set_priority(long nice)
 {
     FILE *f;
-    /* For the threads that carry frames. Under systemd, the unit has set it. */
-    (void)setrlimit(RLIMIT_RTPRIO, &(struct rlimit){1, 1});
     if (setpriority(PRIO_PROCESS, 0, (int)nice))
         fprintf(stderr, "violin: the nice value of the peer can't be set: %s\n", strerror(errno));
     f = fopen("/proc/self/autogroup", "we");

@@ -185,16 +185,28 @@ static void batch(struct worker *w, const struct epoll_event *ev, int n)
         parcels_trim(&w->parcels);
 }
 
-/* Without the right, as in a container, the nice value has to do. */
-static void keep_urgency(struct urgency *u, vi_time now)
+/* A thread can give its priority up, but only root can give it one. So the owner has to ask. */
+static void keep_urgency(struct worker *w, struct urgency *u)
 {
     struct timespec t;
-    if (!urgency_is_due(u, now) || clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t) ||
-        !urgency_look(u, now, t.tv_sec * VI_SEC + t.tv_nsec / 1000))
+    if (!urgency_is_due(u, w->now) || clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t))
         return;
 
-    (void)sched_setscheduler(0, u->is_urgent ? SCHED_FIFO : SCHED_OTHER,
-                             &(struct sched_param){.sched_priority = u->is_urgent});
+    bool has_priority = sched_getscheduler(0) == SCHED_FIFO;
+    urgency_look(u, w->now, t.tv_sec * VI_SEC + t.tv_nsec / 1000);
+    if (has_priority && !u->is_urgent) {
+        (void)sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){0});
+    } else if (!has_priority && urgency_asks(u)) {
+        atomic_store(&w->wants_priority, true);
+        w->d->cfg.wake(w->d->cfg.arg);
+    }
+}
+
+void datapath_collect_urgent(struct datapath *d, void (*each)(void *arg, pid_t thread), void *arg)
+{
+    for (unsigned i = 0; i < d->threads; i++)
+        if (atomic_exchange(&d->worker[i]->wants_priority, false))
+            each(arg, atomic_load(&d->worker[i]->tid));
 }
 
 static double urgent_share(const struct datapath *d)
@@ -219,7 +231,7 @@ static void *run(void *arg)
         batch(w, ev, n < 0 ? 0 : n);
         atomic_store(&w->epoch, 0);
         if (w->d->cfg.is_urgent)
-            keep_urgency(&urgency, w->now);
+            keep_urgency(w, &urgency);
     }
     return NULL;
 }

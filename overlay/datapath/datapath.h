@@ -23,6 +23,8 @@
 #ifndef OVERLAY_DATAPATH_H
 #define OVERLAY_DATAPATH_H
 
+#include <sys/types.h>
+
 #include "overlay/switch/matrix.h"
 #include "overlay/session/mesh.h"
 #include "overlay/switch/switch.h"
@@ -87,7 +89,7 @@ struct datapath_config {
      * which are served first. */
     unsigned lanes;
     unsigned ports; /* further source ports, up to DATAPATH_PORTS; they need two lanes */
-    bool is_urgent; /* the threads take a real-time priority if they may: urgency.h */
+    bool is_urgent; /* the threads want a real-time priority: urgency.h */
     bool no_gso;    /* never use UDP_SEGMENT and UDP_GRO, even if datapath_selftest() allows it */
     bool no_vnet;   /* use no superframes and no unfinished checksums at the TAPs */
     /* The UDP payload of a datagram over IPv4, from 548 to 9251 bytes; over IPv6 it is 20 less. 0:
@@ -180,6 +182,8 @@ struct datapath_load {
     vi_time ran[DATAPATH_THREADS], waited[DATAPATH_THREADS];
 };
 void datapath_load(struct datapath *d, struct datapath_load *out);
+/* Hands over the threads that ask for a real-time priority. They give it up by themselves. */
+void datapath_collect_urgent(struct datapath *d, void (*each)(void *arg, pid_t thread), void *arg);
 
 /* Hands over what the mesh needs to know: how much each session has carried since the last call
  * (`sent` counts its busiest queue), and datagrams for the mesh. Either function may be

@@ -244,6 +244,7 @@ struct worker {
     pthread_t thread;
     bool running;      /* the owner's */
     _Atomic pid_t tid; /* 0: it hasn't begun yet */
+    atomic_bool wants_priority;
     int epoll, event, udp_fd[DATAPATH_LANES];
     _Atomic uint64_t epoch; /* 0: not in a batch */
     struct counters n;

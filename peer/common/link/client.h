@@ -127,6 +127,8 @@ int agent_udp_buffers(struct agent_client *c, int fd, hv_done *done, void *arg);
 /* Lets so many bytes be on their way, in each direction of a TCP connection. fd stays the caller's.
  */
 int agent_tcp_buffers(struct agent_client *c, int fd, size_t bytes, hv_done *done, void *arg);
+/* Gives a thread of the peer's user the lowest real-time priority. */
+int agent_realtime(struct agent_client *c, pid_t thread, hv_done *done, void *arg);
 int agent_facts(struct agent_client *c, agent_facts_done *done, void *arg);
 
 #endif

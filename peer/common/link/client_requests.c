@@ -312,6 +312,12 @@ int agent_udp_buffers(struct agent_client *c, int fd, hv_done *done, void *arg)
     return agent_call(c, &q, DONE_CALL(done, arg), fd);
 }
 
+int agent_realtime(struct agent_client *c, pid_t thread, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_REALTIME, .value = (uint64_t)thread};
+    return agent_call(c, &q, DONE_CALL(done, arg), -1);
+}
+
 int agent_tcp_buffers(struct agent_client *c, int fd, size_t bytes, hv_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_TCP_BUFFERS, .value = bytes};

@@ -114,6 +114,8 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_UDP_BUFFERS] = {"udp.buffers", HAS_STREAM, NO_PARAMS},
     [AGENT_TCP_BUFFERS] = {"tcp.buffers", HAS_STREAM, PARAMS(
         F_RANGE(agent_request, value, 1, BUFFERS_MAX))},
+    [AGENT_REALTIME] = {"realtime", 0, PARAMS(
+        F_RANGE(agent_request, value, 1, INT32_MAX))},
     [AGENT_DOM0_WEIGHT] = {"set_dom0_weight", 0, PARAMS(
         F_RANGE(agent_request, weight, 1, HV_WEIGHT_MAX))},
     [AGENT_IMAGE] = {"image", 0, PARAMS(F_NAME(agent_request, image, image_name_ok))},

@@ -53,6 +53,18 @@ static void on_claim(void *arg, const struct datapath_claim *c)
     switch_step(d->vswitch, daemon_now(), &ev);
 }
 
+static void on_priority(void *arg, int err, const char *detail)
+{
+    (void)arg;
+    if (err) /* the nice value has to do */
+        vi_log(VI_LOG_DEBUG, "switch", "a thread gets no real-time priority: %s", detail);
+}
+
+static void on_urgent(void *arg, pid_t thread)
+{
+    (void)agent_realtime(host_agent(arg), thread, on_priority, NULL);
+}
+
 static void on_collect(uv_async_t *a)
 {
     struct daemon *d = a->data;
@@ -61,6 +73,7 @@ static void on_collect(uv_async_t *a)
     datapath_collect(d->datapath, NULL, on_unknown, d);
     datapath_collect_relayed(d->datapath, on_relayed, d);
     datapath_collect_claims(d->datapath, on_claim, d);
+    datapath_collect_urgent(d->datapath, on_urgent, d);
 }
 
 void ethernet_relayed(void *arg, const uint8_t *data, size_t len)

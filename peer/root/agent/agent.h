@@ -32,7 +32,8 @@ struct agent_options {
     /* Folder of the guests' disks. NULL: `disks` in state_dir, or in simulated_dir for
      * `simulated`. */
     const char *disk_folder;
-    const char *user; /* for `libxl`: the user that the stream check runs as; NULL: `nobody` */
+    /* The peer's user. With `libxl`, the stream check runs as it, or as `nobody` if it is NULL. */
+    const char *user;
     /* For `libxl`: the agent's own folder, which the peer can't write. NULL: the configurations of
      * rebooting guests are not kept. */
     const char *state_dir;

@@ -6,12 +6,16 @@
  * request came. If that link is gone, the operation still runs to its end, but nobody is told. */
 #include "peer/root/agent/internal.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <pwd.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "overlay/overlay.h"
@@ -517,6 +521,24 @@ static void go_udp_buffers(struct agent_job *j)
     agent_answer(j, err, "");
 }
 
+/* For a thread that carries frames. The peer faces the network, so it has no such right itself. */
+static void go_realtime(struct agent_job *j)
+{
+    const char *name = j->a->options->user;
+    const struct passwd *user = name ? getpwnam(name) : NULL;
+    pid_t thread = (pid_t)j->q.value;
+    char path[32];
+    struct stat owner;
+
+    snprintf(path, sizeof path, "/proc/%d", (int)thread);
+    if (!user || stat(path, &owner) || owner.st_uid != user->pw_uid)
+        agent_answer(j, VI_ENOTFOUND, "the peer's user has no such thread");
+    else if (sched_setscheduler(thread, SCHED_FIFO, &(struct sched_param){.sched_priority = 1}))
+        agent_answer(j, VI_EIO, strerror(errno));
+    else
+        agent_answer(j, 0, "");
+}
+
 static void go_announce(struct agent_job *j)
 {
     char why[AGENT_WHY] = "";
@@ -561,6 +583,7 @@ static bool go_on_host(struct agent_job *j)
     case AGENT_ENV_RESERVE: agent_answer(j, agent_env_filter(a, q, why, sizeof why), why); break;
     case AGENT_UDP_BUFFERS: go_udp_buffers(j); break;
     case AGENT_TCP_BUFFERS: agent_answer(j, connection_enlarge(j->fd, (int)q->value), ""); break;
+    case AGENT_REALTIME: go_realtime(j); break;
     case AGENT_ENV_CLOSE:
         agent_answer(j, agent_env_end(a, &q->uuid, q->remove_bridge, why, sizeof why), why);
         break;

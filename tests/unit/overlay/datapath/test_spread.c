@@ -217,7 +217,7 @@ static unsigned urgent_ms(vi_time wants)
 
     for (unsigned ms = 0; ms < 10000; ms++, now += VI_MSEC) {
         if (urgency_is_due(&u, now))
-            (void)urgency_look(&u, now, ran);
+            urgency_look(&u, now, ran);
         ran += u.is_urgent || wants < VI_MSEC / 3 ? wants : VI_MSEC / 3;
         urgent += u.is_urgent;
     }
@@ -231,6 +231,25 @@ static void only_light_traffic_stays_urgent(void **state)
     assert_in_range(urgent_ms(VI_MSEC), 0, 500);
 }
 
+static void a_refused_priority_is_seldom_asked_for(void **state)
+{
+    struct urgency u = {.share = URGENCY_SHARE};
+    (void)state;
+
+    urgency_look(&u, now += URGENCY_RESTS, 0);
+    assert_true(urgency_asks(&u));
+    urgency_look(&u, now += URGENCY_LOOK, 0);
+    assert_false(urgency_asks(&u));
+    urgency_look(&u, now += URGENCY_ASKS, 0);
+    assert_true(urgency_asks(&u));
+
+    /* One that was given up in a flood is asked for again right after the rest. */
+    urgency_look(&u, now += URGENCY_LOOK, URGENCY_LOOK);
+    assert_false(urgency_asks(&u));
+    urgency_look(&u, now += URGENCY_RESTS, URGENCY_LOOK);
+    assert_true(urgency_asks(&u));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -242,6 +261,7 @@ int main(void)
         cmocka_unit_test_setup(an_answer_from_the_former_path_counts_for_nothing, begin),
         cmocka_unit_test_setup(only_the_flows_of_a_dead_port_move, begin),
         cmocka_unit_test_setup(only_light_traffic_stays_urgent, begin),
+        cmocka_unit_test_setup(a_refused_priority_is_seldom_asked_for, begin),
         cmocka_unit_test_setup(a_full_link_is_shared_equally, begin),
         cmocka_unit_test_setup(a_lone_environment_never_waits, begin),
     };

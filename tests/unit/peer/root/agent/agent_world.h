@@ -207,6 +207,7 @@ static inline void start_agent(struct host *h)
                                   .hypervisor = "simulated",
                                   .simulated_dir = h->sim,
                                   .allowed = &allowed,
+                                  .user = "nobody",
                                   .outside_bridge =
                                       h == &hosts[1] && !without_network ? "out0" : NULL,
                                   .power_off = h->power_off,

@@ -8,7 +8,10 @@
 #include <linux/if_packet.h>
 #include <net/if.h>
 #include <poll.h>
+#include <pwd.h>
+#include <sched.h>
 #include <sodium.h>
+#include <sys/wait.h>
 
 #include "overlay/overlay.h"
 
@@ -80,6 +83,44 @@ static void tcp_buffers_only_grow(void **state)
     assert_int_equal(bytes, 16 << 20);
     close(udp);
     close(tcp);
+}
+
+/* Starts a process of this user that waits for its end. */
+static pid_t process_of(uid_t user)
+{
+    int ready[2];
+    assert_int_equal(pipe(ready), 0);
+    pid_t pid = fork();
+    if (!pid) {
+        if (setuid(user) || write(ready[1], "", 1) != 1)
+            _exit(1);
+        pause();
+        _exit(0);
+    }
+    close(ready[1]);
+    assert_int_equal(read(ready[0], &(char){0}, 1), 1);
+    close(ready[0]);
+    return pid;
+}
+
+static void only_the_peers_threads_get_a_realtime_priority(void **state)
+{
+    uid_t peer = getpwnam("nobody")->pw_uid, users[] = {peer, peer - 1, 0};
+    (void)state;
+
+    for (unsigned i = 0; i < 3; i++) {
+        struct result r = {.done = false};
+        pid_t pid = process_of(users[i]);
+        int err = ASK(r, agent_realtime(hosts[0].client, pid, on_done, &r));
+        int policy = sched_getscheduler(pid);
+
+        kill(pid, SIGKILL);
+        waitpid(pid, NULL, 0);
+        if (err == VI_EIO && users[i] == peer)
+            skip(); /* a container may forbid it even to root */
+        assert_int_equal(err, users[i] == peer ? 0 : VI_ENOTFOUND);
+        assert_int_equal(policy, users[i] == peer ? SCHED_FIFO : SCHED_OTHER);
+    }
 }
 
 static int asked_lan(int (*ask)(struct agent_client *, const struct vi_id *, const char *,
@@ -450,6 +491,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(environments_have_bridge_and_tap),
         cmocka_unit_test(tcp_buffers_only_grow),
+        cmocka_unit_test(only_the_peers_threads_get_a_realtime_priority),
         cmocka_unit_test(lans_are_attached_with_checks),
         cmocka_unit_test(only_beacons_reach_a_lan),
         cmocka_unit_test(a_guest_is_seen_and_given_memory),
