@@ -76,6 +76,38 @@ def they_go_abroad_with_their_disks_and_come_home():
 
 
 @test
+def a_single_node_comes_home_too():
+    """by `guest start`, although the lender has lowered its limit"""
+    first.order("env", "stop", "job")
+    first.order("env", "start", "pig")
+    busy("pig")
+    hosts_are("full", "full")
+    first.order("env", "start", "job", "1-2")
+    assert places(lab, "job") == {"job-1": lender, "job-2": lender}
+
+    first.order("env", "stop", "job")
+    first.order("env", "stop", "pig")
+    lender.order("federate", "home", "--guests", "1")
+    hosts_are("full", "empty")
+    assert first.order("guest", "start", "job-1").stdout == "job-1 runs\n"
+    shown = json.loads(first.order("guest", "start", "job-2", "--json").stdout)
+    assert (shown["name"], shown["state"], shown["changed"]) == ("job-2", "running", True), shown
+    assert places(lab, "job") == {"job-1": second, "job-2": second}
+
+
+@test
+def nodes_stay_together_if_the_lender_takes_only_some():
+    first.order("env", "stop", "job")
+    first.order("env", "start", "pig")
+    busy("pig")
+    hosts_are("full", "full")
+    first.order("env", "start", "job", "1-2")
+    assert sorted(places(lab, "job")) == ["job-1", "job-2"] and lender not in places(lab, "job").values()
+    assert "job-" not in lender.violin("guests", "--off").stdout
+    first.order("env", "stop", "pig")
+
+
+@test
 def a_start_key_only_looks_starts_and_stops():
     first.order("env", "grant", "job", "--owner", "ada", "--ssh-key", ada + ".pub", "--start-key", head + ".pub")
     for line in "resize 0 --yes", "reboot 1", "console 1", "usage", "snapshot 1 x", "start 3 --run-time 0":
@@ -99,6 +131,23 @@ def a_grant_holds_starts_back_and_stops_nothing():
     owner("stop 1 2")
     start.result()
     assert sorted(places(lab, "job")) == ["job-3"]
+
+
+@test
+def starts_at_the_same_time_keep_within_the_grant():
+    """on two hosts, and twice on one"""
+    first.order("env", "priority", "job", "--run-time", "0")
+    wait_for("both know it", lambda: "run_time_s" not in second.json("env", "show", "job"))
+    first.order("env", "stop", "job")
+
+    starts = [pool.submit(h.order, "env", "start", "job", str(n + 1), check=False)
+              for n, h in enumerate((first, second, second, first))]
+    refusals = [start.result().stderr for start in starts if start.result().returncode]
+    assert len(places(lab, "job")) == 1 and len(refusals) == 3, refusals
+    assert all("lets 4 vCPUs run: 4 run" in refusal for refusal in refusals), refusals
+
+    first.order("env", "stop", "job")
+    owner("start 3 --run-time 1h")
 
 
 @test

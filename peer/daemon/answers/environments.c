@@ -40,6 +40,7 @@ void answers_do_env_list(struct daemon *d, struct rpc_call *call)
         put_uint(w, "hosts", e->n_participants + (e->local_guests ? 1 : 0));
         put_uint(w, "guests", e->local_guests);
         protection_write_order(w, e);
+        put_flag(w, "starts_together", provision_starts_together(d, e));
         put_flag(w, "removed", e->removed);
         vi_close(w);
     }

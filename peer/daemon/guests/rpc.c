@@ -129,6 +129,8 @@ static void write_fields(struct daemon *d, struct vi_writer *w, const struct mea
     put_uuid(w, "uuid", uuid);
     if (e)
         put_text(w, "environment", e->def.name);
+    if (g && g->is.origin == ORIGIN_MADE && !g->is.head)
+        put_uint(w, "node", g->is.number);
     host_put_state(d, w, uuid, AS_GUEST_SHOW);
     if (host_job_of(d, uuid, &job, &operation))
         host_put_job(w, job_name(job), operation);

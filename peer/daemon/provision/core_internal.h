@@ -457,6 +457,9 @@ unsigned provision_count_nodes(const struct provision_job *j);
 struct provision_terms provision_terms_of(const struct provision *m, const struct provision_job *j);
 /* Returns 0 if the grant lets so many more vCPUs run, or VI_EFULL with the job's `why`. */
 int provision_check_vcpus(const struct provision *m, struct provision_job *j, unsigned vcpus);
+/* Starts on several hosts would each find the same vCPUs free. So if a grant limits these, a START
+ * has the lock from its survey until its nodes run. False: it waits for that. */
+bool provision_may_count(struct provision *m, vi_time now, struct provision_job *j);
 /* Must the START wait for its grant, or for an earlier one? Then its `why` says so. */
 bool provision_is_held(const struct provision *m, struct provision_job *j);
 /* Returns the wish for the nodes that it starts, of kind NONE if they need no turn. `domain` gets

@@ -550,6 +550,8 @@ void provision_job_tick(struct provision *m, vi_time now)
             provision_turn_tick(m, now, j);
         if (!j->used || j->phase == JOB_OVER || j->phase == JOB_WAITING)
             continue;
+        if (j->kind == PROVISION_START && !provision_may_count(m, now, j))
+            continue;
         if (j->kind == PROVISION_RESERVE)
             provision_reserve_tick(m, now, j);
         else if (j->phase == JOB_LOOKING || j->phase == JOB_SETTING)

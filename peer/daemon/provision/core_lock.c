@@ -1,4 +1,5 @@
 /* Lets the jobs that make guests of one environment take turns, on whatever hosts they run.
+ * So do its starts, if a grant limits the running vCPUs.
  *
  * A few members are the arbiters of an environment's name. Each grants its lock to one host at a
  * time, for a term. A job asks them in their order, so two jobs never wait for each other. An
@@ -68,7 +69,7 @@ void provision_lock_answered(vi_time now, struct provision_job *j, int err,
     if (err == VI_EFULL || (!err && a->state != GUEST_LEASED)) {
         l->again = now + AGAIN;
         if (!l->held && !err)
-            provision_say(j->why, "waiting for another host, which makes guests of it");
+            provision_say(j->why, "waiting for another host, which makes or starts guests of it");
     } else if (++l->at == l->n) {
         if (!l->held)
             j->why[0] = '\0';

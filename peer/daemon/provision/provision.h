@@ -17,6 +17,9 @@ vi_time provision_next_turn(const struct daemon *d);
 void provision_end(struct daemon *d);
 /* For questions of other folders, and for disks that an operator attaches or detaches. */
 struct provision *provision_core(const struct daemon *d);
+/* Does a start of e's nodes need more than a host of their present domain: a turn, or the choice
+ * of a domain? Only `env.start` has those. */
+bool provision_starts_together(struct daemon *d, const struct env *e);
 /* Begins the survey of PROVISION_FX_SURVEY. False: too many are under way. It is remote/ that
  * surveys, which stands above this folder. */
 typedef bool provision_surveyor(struct daemon *d, const struct vi_id *env, uint64_t token);

@@ -83,9 +83,66 @@ int cli_start_guest(struct cli_client *c, const struct args *a, const char *name
     return err ? err : await_start(c, a, r);
 }
 
-static int do_start(struct cli_client *c, struct args *a)
+static bool starts_together(const msgpack_object *envs, const char *name)
+{
+    for (const msgpack_object *e = NULL; cli_each(envs, &e);)
+        if (cli_is_true(e, "starts_together") && (!name || cli_text_is(e, "name", name)))
+            return true;
+    return false;
+}
+
+/* Is it a stopped node for which its host alone can't choose a place? */
+static bool find_node(const struct cli_client *c, const char *guest, char env[CLI_TEXT_MAX],
+                      char number[8])
+{
+    struct cli_client here, there;
+    const msgpack_object *g = NULL;
+
+    cli_client_beside(&here, c, c->other);
+    cli_client_to_guest(&there, c, guest);
+    here.silent = there.silent = true;
+
+    const msgpack_object *envs = cli_peek(&here, "env.list", NULL);
+    if (starts_together(envs, NULL))
+        g = cli_peek(&there, "guest.show", CLI_PARAM("guest", guest));
+
+    bool is_found = g && cli_get(g, "node") && cli_text_is(g, "status.state", "off") &&
+                    cli_get_text(g, "environment", env, CLI_TEXT_MAX) && starts_together(envs, env);
+    if (is_found)
+        snprintf(number, 8, "%.0f", cli_get_number(g, "node", 0));
+    cli_disconnect(&here);
+    cli_disconnect(&there);
+    return is_found;
+}
+
+static int start_node(struct cli_client *c, const struct args *a, const char *env,
+                      const char *number)
 {
     msgpack_object r;
+
+    c->finds = NULL;
+    int err = cli_run_job(c, a, "env.start",
+                          CLI_PARAMS(P_TEXT("name", env), P_TEXT("nodes", number)), &r);
+    if (err)
+        return err;
+
+    cli_note_change(c, true);
+    c->finds = "guest";
+    c->finds_quietly = true;
+    if (!a->json)
+        printf("%s runs\n", a->arg[0]);
+    else if (!(err = cli_call(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r)))
+        cli_json_result(c, &r);
+    return err;
+}
+
+static int do_start(struct cli_client *c, struct args *a)
+{
+    char env[CLI_TEXT_MAX], number[8];
+    msgpack_object r;
+    if (!a->here && !a->yes && find_node(c, a->arg[0], env, number))
+        return start_node(c, a, env, number);
+
     int err =
         begin_start(c, a, a->arg[0], a->here ? CLI_START_HERE : CLI_START_ANYWHERE, a->yes, &r);
     if (err)
@@ -220,6 +277,8 @@ const struct cli_command cli_guest_commands[] = {
      .text = "It starts as it last ran, with the same disks and MAC addresses. If its host has too "
              "little memory or is being drained, or a rule forbids it there, it first migrates to "
              "the host with the most free memory.\n"
+             "In mode `auto`, a node starts as with `violin env start` if its environment is a job "
+             "or is allowed in another domain.\n"
              "If no host has capacity, it stays `starting`, and the command waits for three "
              "minutes. `violin guest stop` ends that.\n"
              "The other hosts are asked first whether they have a guest of its name, or one with a "

@@ -57,18 +57,34 @@ static bool may_wait_for_grant(const struct provision *m, const struct provision
            j->start.vcpus <= provision_terms_of(m, j).most_vcpus;
 }
 
-/* Two starts would choose the same CPUs, and an environment has one wish at a time. */
+/* Two starts would choose the same CPUs. An environment has one wish at a time, and the jobs of a
+ * host share its lock. */
 static bool is_behind_another(const struct provision *m, const struct provision_job *j)
 {
     for (const struct provision_job *o = m->jobs; o != j; o = o->next) {
         bool has_begun = o->phase == JOB_SETTING && o->turn.request.kind == TURN_WISH_NONE &&
-                         o->item[0].state != GUEST_STOPPED;
+                         o->item[0].state != GUEST_STOPPED && !o->lock.held;
 
         if (o->used && o->kind == PROVISION_START && o->phase != JOB_OVER && !has_begun &&
             vi_id_equal(&o->env, &j->env))
             return true;
     }
     return false;
+}
+
+bool provision_may_count(struct provision *m, vi_time now, struct provision_job *j)
+{
+    bool has_lock = j->lock.held;
+    bool needs_lock =
+        j->phase == JOB_LOOKING && provision_terms_of(m, j).most_vcpus && !is_behind_another(m, j);
+
+    if ((has_lock || needs_lock) && !provision_lock(m, now, j))
+        return false;
+    if (needs_lock && !has_lock) { /* what it has counted so far may be outdated */
+        j->err = 0;
+        provision_order_look(now, j);
+    }
+    return true;
 }
 
 bool provision_is_held(const struct provision *m, struct provision_job *j)

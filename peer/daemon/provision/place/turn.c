@@ -68,6 +68,15 @@ void provision_terms(void *daemon, const struct vi_id *env, struct provision_ter
         snprintf(out->sent_to, sizeof out->sent_to, "%s", f->trust.with.domain);
 }
 
+bool provision_starts_together(struct daemon *d, const struct env *e)
+{
+    struct provision_terms terms = {0};
+
+    provision_terms(d, &e->def.id, &terms);
+    return terms.is_automatic && !envs_is_foreign(d, e) && !e->protection.on &&
+           (e->migration.run_time_s || e->def.n_allowed);
+}
+
 bool provision_may_leave(void *daemon, const struct vi_id *guest, uint32_t *disk_mib)
 {
     struct daemon *d = daemon;
