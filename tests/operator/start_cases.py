@@ -1,4 +1,5 @@
 """Cases in which lists of stopped nodes start. host1 to host3 are at home."""
+from burst_cases import equip, seconds_for
 from lender_cases import fill
 from observe import domains_on
 from scripts import SMALL, case, host_of, must
@@ -22,6 +23,25 @@ def listed_nodes_leave_full_hosts_when_they_start(world):
     assert running(world) == ["e-1", "e-2"] and {host_of(world, node) for node in running(world)} == {spare}
     must(world, spare, "env stop e 2")
     assert running(world) == ["e-1"]
+
+
+@case
+def many_nodes_start_about_as_fast_as_one(world):
+    """The times are virtual. A datagram and a sync each take up to 2 ms."""
+    clerk, took = world.home[0], {1: 0, 32: 0}
+    equip(world, 64, 64, 64)
+    must(world, clerk, "mode --domain auto")
+    must(world, clerk, f"env create e --guests 32 {SMALL}")
+
+    for single in 1, 16, 32:
+        for count, nodes in (1, single), (32, "1-32"):
+            must(world, clerk, "env stop e")
+            clock.sleep(2)
+            took[count] += seconds_for(world, clerk, f"env start e {nodes}") / 3
+            assert len(running(world)) == count
+
+    print(f"      one node takes {took[1]:.3f} s, and 32 take {took[32]:.3f} s")
+    assert took[32] <= 1.5 * took[1], took
 
 
 @case

@@ -586,7 +586,11 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
     g->turn.queued = false;
     keeper_say(g, REASON_NONE, "");
     g->again = k->due = 0;
-    if (write_or_undo(k, g, &before))
+
+    /* A job repeats its order until the guest runs. */
+    bool is_stored = same && !g->unsaved && vi_id_equal(&g->is.boot, &before.is.boot) &&
+                     g->is.begun == before.is.begun;
+    if (!is_stored && write_or_undo(k, g, &before))
         keeper_say(g, REASON_FAILED, "its record can't be written to the host's disk");
     else
         keeper_fault(k, "envmake.guest.set");

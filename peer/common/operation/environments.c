@@ -44,8 +44,8 @@ static void on_job(struct operation *o, const struct operation_answer *a)
 
     if (waits && *op_text(a->is, "why"))
         op_again(o, WAITING_EVERY);
-    else if (!vi_field_flag(a->is, "over"))
-        op_soon(o);
+    else if (!vi_field_flag(a->is, "over")) /* twice as often as usual: the job polls, too */
+        op_again(o, vi_poll_rest((o->answered - o->began) / 2, OP_SOON));
     else if (vi_field_flag(a->is, "failed") && o->interruptions &&
              vi_has_field(a->is, "surplus_id"))
         op_abandon(o, a); /* the first order may have deleted some of the guests */

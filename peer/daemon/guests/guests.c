@@ -224,6 +224,14 @@ static void perform(struct daemon *d, struct keeper_effect fx)
         daemon_record(d, EVENT_OF_GUEST, fx.name, "%s", fx.text);
 }
 
+/* Guests that start together share one sync, which comes before any effect. */
+static void tick_keeper(struct daemon *d, vi_time now)
+{
+    store_defer_sync(d->store);
+    keeper_tick(d->keeper, now, vi_clock_wall());
+    (void)daemon_store_check(d, store_sync(d->store));
+}
+
 void guests_turn(struct daemon *d, vi_time now)
 {
     const struct keeper_effect *fx;
@@ -232,7 +240,7 @@ void guests_turn(struct daemon *d, vi_time now)
 
     guests_follow(d, now);
     if (keeper_deadline(d->keeper) <= now) {
-        keeper_tick(d->keeper, now, vi_clock_wall());
+        tick_keeper(d, now);
         provision_guests_changed(d);
     }
     while ((fx = keeper_effect(d->keeper)))

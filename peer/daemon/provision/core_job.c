@@ -26,7 +26,8 @@ vi_time provision_rest(const struct provision_job *j, vi_time now)
 {
     vi_time since = j->wave_since > j->since ? j->wave_since : j->since;
 
-    return vi_poll_rest(now - since, PROVISION_BUSY_EVERY);
+    /* Twice as often as usual, since the job's operation polls, too. */
+    return vi_poll_rest((now - since) / 2, PROVISION_BUSY_EVERY);
 }
 
 void provision_job_forget(struct provision *m, struct provision_job *j)

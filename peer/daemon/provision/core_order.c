@@ -367,10 +367,45 @@ static bool awaits_standby(vi_time now, const struct provision_item *t)
     return t->off_at && now - t->off_at < CONFIRM_MOST + PROVISION_LOOK_MOST;
 }
 
+static bool is_awaited(const struct provision_job *j, const struct provision_item *t)
+{
+    return !t->done && wave_of(j, t) == j->wave;
+}
+
+/* host: NULL for all. */
+static unsigned open_questions(const struct provision_job *j, const struct vi_id *host)
+{
+    unsigned n = 0;
+
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++)
+        n += t->token && (!host || vi_id_equal(&t->host, host));
+    return n;
+}
+
+/* All hosts get work at once, and each guest is ordered before another is asked for again. NULL:
+ * none is due. */
+static struct provision_item *next_to_ask(vi_time now, struct provision_job *j)
+{
+    struct provision_item *best = NULL;
+    unsigned fewest = 0;
+
+    for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        if (!is_awaited(j, t) || t->token || t->again > now)
+            continue;
+
+        unsigned open = open_questions(j, &t->host);
+        if (!best || open < fewest || (open == fewest && t->again < best->again)) {
+            best = t;
+            fewest = open;
+        }
+    }
+    return best;
+}
+
 void provision_order_tick(struct provision *m, vi_time now, struct provision_job *j)
 {
     const struct provision_item *left = NULL;
-    unsigned asking = 0;
+    struct provision_item *t;
     if (j->kind == PROVISION_LOOK && j->force && !j->counted) {
         if (!(j->counted = provision_lock(m, now, j)))
             return;
@@ -380,19 +415,15 @@ void provision_order_tick(struct provision *m, vi_time now, struct provision_job
         provision_look_tick(m, now, j);
         return;
     }
-    for (unsigned i = 0; i < j->n; i++)
-        asking += j->item[i].token != 0;
-    for (unsigned i = 0; i < j->n; i++) {
-        struct provision_item *t = &j->item[i];
-        if (t->done || wave_of(j, t) != j->wave)
-            continue;
-        if (!t->token && t->again <= now && asking < PROVISION_AT_ONCE) {
-            (t->left_at ? seek : set)(m, now, j, t);
-            asking += t->token != 0;
-        }
-        if (!t->done && (!left || !awaits_standby(now, t)))
-            left = t;
+
+    while (open_questions(j, NULL) < PROVISION_AT_ONCE && (t = next_to_ask(now, j))) {
+        t->again = now + 1; /* not twice in this tick */
+        (t->left_at ? seek : set)(m, now, j, t);
     }
+
+    for (t = j->item; t < j->item + j->n; t++)
+        if (is_awaited(j, t) && (!left || !awaits_standby(now, t)))
+            left = t;
     if (left && !awaits_standby(now, left) &&
         now - j->wave_since > (j->kind == PROVISION_START ? START_MOST : PROVISION_STOP_MOST))
         too_late(m, now, j, left);

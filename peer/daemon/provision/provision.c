@@ -727,9 +727,13 @@ int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint
         return VI_EREFUSED;
 
     const char *guest, *change = provision_would_change(d->provision->core, body, len, &guest);
-    if (change)
-        audit_peer(d, from, change, guest, 0);
-    return provision_asked(d->provision->core, daemon_now(), from, body, len, out);
+    if (!change)
+        return provision_asked(d->provision->core, daemon_now(), from, body, len, out);
+
+    store_defer_sync(d->store); /* a start of many nodes waits for each sync */
+    audit_peer(d, from, change, guest, 0);
+    int n = provision_asked(d->provision->core, daemon_now(), from, body, len, out);
+    return daemon_store_check(d, store_sync(d->store)) ? VI_EIO : n;
 }
 
 unsigned provision_room_promised(const struct daemon *d, uint64_t *kb, double *pct)
