@@ -1,31 +1,14 @@
 #!/usr/bin/env python3
-"""check_cluster.py: an owner runs MPI on a new cluster, and grows it.
-
-Two simulated hosts make the guests. QEMU boots Debian's cloud kernel with each guest's disks, on its host's bridges.
-The outside LAN has the user, DHCP, DNS and a mock mirror. What the guests print is in build/cloud/NAME.log."""
+"""check_cluster.py: an owner runs MPI on a new cluster, and grows it. The guests are real: see cluster_lab.py."""
 import datetime
-import os
-import subprocess
-import sys
 
 import cloud_image
+from cluster_lab import HEAD, PATIENCE, ClusterLab
+from harness import main, test
+from lab import wait_for
+from lans import reaches
+from sshd import read
 
-sys.path.append(os.path.join(cloud_image.ROOT, "tests", "net"))
-from harness import main, test  # noqa: E402
-from lab import Lab, run, wait_for  # noqa: E402
-from lans import Lan, reaches  # noqa: E402
-from seeds import disk_file, read_seed  # noqa: E402
-from sshd import SETTINGS, Sshd, make_key, read  # noqa: E402
-
-PATIENCE = 3000
-STATION, HEAD = "192.0.2.10", "192.0.2.77"
-UNUSED = """ldconfig.service systemd-journal-catalog-update.service e2scrub_reap.service getty.target timers.target
-modprobe@drm.service modprobe@efi_pstore.service modprobe@fuse.service user@1000.service""".split()
-# systemd must give nothing up because this machine is slow.
-CMDLINE = (f"root=UUID={cloud_image.ROOT_UUID} ro console=ttyS0 mitigations=off cryptomgr.notests nowatchdog "
-           f"no_timer_check systemd.service_watchdogs=0 systemd.default_timeout_start_sec={PATIENCE} "
-           "tsc=reliable modprobe.blacklist=kvm_amd,powernow_k8 systemd.getty_auto=no systemd.ssh_auto=no " +
-           " ".join("systemd.mask=" + unit for unit in UNUSED))
 USER_DATA = """#cloud-config
 ssh_genkeytypes: [ed25519]
 locale: false
@@ -44,52 +27,9 @@ mpi.MPI_Finalize()
 """
 
 image = cloud_image.build()
-lab = Lab(hosts=2, memory=4096, settings={"outside-bridge": "out0", "mode": "observe", **SETTINGS})
-host1 = lab.hosts[0]
-campus, key = Lan(lab, "campus", STATION), make_key(lab, "user")
-for h in lab.hosts:
-    campus.bridge(h, "out0")
-lab.form()
-sshd = Sshd(host1)
-machines = {}
-
-
-def serve_campus():
-    cloud_image.write(lab.dir + "/mirror/Release", "Suite: mock\n")
-    with open(lab.dir + "/mirror.log", "w") as log:
-        lab.spawn(campus.ns, sys.executable, "-m", "http.server", "-d", lab.dir + "/mirror", "-b", STATION, "80",
-                  stdout=subprocess.DEVNULL, stderr=log)
-    lab.spawn(campus.ns, "dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--pid-file", "--no-resolv",
-              "--no-hosts", "--no-ping", "--leasefile-ro", f"--dhcp-range={HEAD},{HEAD}", "--local=/#/",
-              f"--host-record=mirror.example.org,{STATION}")
-
-
-def boot(name):
-    (host,), folder = lab.where(name), os.path.dirname(image)
-    disks = [disk_file(lab, f"{name}-{vdev}") for vdev in ("xvda", "xvdb")]
-    devices = [word for disk in disks for word in ("-drive", f"file={disk},format=raw,if=virtio,cache=unsafe")]
-
-    for card, bridge in zip(read_seed(disks[1])["network-config"]["config"], (host.sim_guest(name)["bridge"], "out0")):
-        tap = "tap" + card["mac_address"][-2:]
-        run("ip", "-n", host.ns, "tuntap", "add", tap, "mode", "tap")
-        run("ip", "-n", host.ns, "link", "set", tap, "master", bridge, "up")
-        devices += ["-netdev", f"tap,id={tap},ifname={tap},script=no,downscript=no",
-                    "-device", f"virtio-net-pci,netdev={tap},mac={card['mac_address']},romfile="]
-
-    machines[name] = lab.spawn(
-        host.ns, "qemu-system-x86_64", "-accel", "tcg", "-m", "1024", "-nodefaults", "-display", "none",
-        "-kernel", folder + "/system/vmlinuz", "-initrd", folder + "/system/initrd.img", "-append", CMDLINE,
-        "-serial", f"file:{folder}/{name}.log", "-device", "virtio-rng-pci", *devices)
-
-
-def owner(*words):
-    return sshd.ssh(key, *words, timeout=PATIENCE).stdout
-
-
-def head(command, **more):
-    return run("ip", "netns", "exec", campus.ns, "ssh", "-F", "none", "-i", key, "-o", "BatchMode=yes",
-               "-o", f"UserKnownHostsFile={lab.dir}/known", "-o", "StrictHostKeyChecking=accept-new",
-               "-o", "KexAlgorithms=curve25519-sha256", f"debian@{HEAD}", command, timeout=PATIENCE, **more).stdout
+lab = ClusterLab(image, "observe")
+host1, campus, key, machines = lab.hosts[0], lab.campus, lab.key, lab.machines
+boot, owner, head = lab.boot, lab.owner, lab.head
 
 
 def hostfile_has(nodes):
@@ -110,7 +50,8 @@ def job_runs_on(nodes):
 @test
 def the_owner_finds_the_head():
     """after `env create` and `env grant`, `show` has the address that DHCP gave the head"""
-    serve_campus()
+    cloud_image.write(lab.dir + "/mirror/Release", "Suite: mock\n")
+    lab.serve_campus(lab.dir + "/mirror")
     cloud_image.write(user_data := lab.dir + "/user.yaml", USER_DATA)
     host1.violin("image", "add", image, "--name", "debian", timeout=PATIENCE)
     host1.violin(*"env create physics --guests 2 --head --cloud debian:2G --type pvh --network 10.9.0.0/24".split(),

@@ -40,9 +40,9 @@ def write(path, text):
         f.write(text)
 
 
-def install(folder, root):
+def install(folder, root, packages):
     sources = Debian(folder, RELEASE).sources().replace(f"[signed-by={KEYS}] ", "")
-    subprocess.run(["mmdebstrap", "--variant=apt", "--include=" + ",".join(PACKAGES), "--keyring=" + KEYS,
+    subprocess.run(["mmdebstrap", "--variant=apt", "--include=" + ",".join(packages), "--keyring=" + KEYS,
                     "--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*",
                     "--dpkgopt=path-exclude=/usr/share/locale/*", NAMES[RELEASE], root, "-"],
                    input=sources, text=True, check=True)
@@ -93,21 +93,23 @@ def pack(root, image):
     os.unlink(raw)
 
 
-def build():
-    """Returns the image's path."""
+def build(name="cloud", more=(), adapt=lambda root: None):
+    """Returns the image's path, below build/NAME. more: further packages. adapt changes the installed system."""
     with open(__file__, "rb") as f:
-        version = hashlib.sha256(f.read()).hexdigest()[:8]
-    folder = os.path.join(ROOT, "build", "cloud")
+        version = hashlib.sha256(f.read() + " ".join(more).encode()).hexdigest()[:8]
+    folder = os.path.join(ROOT, "build", name)
+    packages = PACKAGES + list(more)
     image = os.path.join(folder, f"debian-{RELEASE}-{version}.qcow2")
     if os.path.exists(image):
         return image
 
     root, installed = os.path.join(folder, "system"), os.path.join(folder, "installed")
-    if not os.path.exists(installed) or sh("cat", installed).split() != PACKAGES:
+    if not os.path.exists(installed) or sh("cat", installed).split() != packages:
         shutil.rmtree(folder, ignore_errors=True)
-        install(folder, root)
-        write(installed, " ".join(PACKAGES))
+        install(folder, root, packages)
+        write(installed, " ".join(packages))
     configure(root)
+    adapt(root)
     pack(root, image)
     return image
 

@@ -129,7 +129,19 @@ set_up_head() {
 }
 
 set_up_node() {
+    # This comes first, since Debian 13's package starts slurmd even without a slurm.conf.
+    mkdir -p /etc/systemd/system/slurmd.service.d
+    cat >/etc/systemd/system/slurmd.service.d/cluster.conf <<END
+[Unit]
+RequiresMountsFor=/home /srv/cluster
+ConditionPathExists=/etc/slurm/slurm.conf
+
+[Service]
+Restart=on-failure
+RestartSec=5
+END
     install_packages slurmd slurm-client nfs-common
+
     mkdir -p /srv/cluster
     printf '%s\n' "$CLUSTER-head:/srv/cluster /srv/cluster nfs4 ro,_netdev 0 0" "$CLUSTER-head:/home /home nfs4 _netdev 0 0" >>/etc/fstab
     until mount /srv/cluster; do
@@ -137,9 +149,6 @@ set_up_node() {
     done
     install -o munge -g munge -m 600 /srv/cluster/munge.key /etc/munge/munge.key
     ln -s /srv/cluster/slurm.conf /etc/slurm/slurm.conf
-
-    mkdir -p /etc/systemd/system/slurmd.service.d
-    printf '[Unit]\nRequiresMountsFor=/home /srv/cluster\n' >/etc/systemd/system/slurmd.service.d/mounts.conf
     systemctl enable slurmd
     shutdown -h +1 # Slurm expects it to be off
 }
