@@ -109,6 +109,22 @@ def only_an_operator_sends_guests_to_a_newer_xen(world):
 
 
 @case
+def nodes_are_made_on_newer_cpus_only_without_their_features(world):
+    clerk = world.home[0]
+    refit(world, everywhere(world, "cpus=2", "cpus=16 generation=1"))
+    fill(world, world.home, 2)
+    must(world, clerk, f"env create e --guests 1 --vcpus 2 {NODE} --allow away")
+    assert not is_at_home(world, "e-1")
+    must(world, clerk, "env move e home")
+    assert is_at_home(world, "e-1")
+
+    must(world, clerk, "env migration e --all-cpu-features yes")
+    must(world, clerk, "env resize e 0 --yes")
+    grown = must(world, clerk, "env resize e 1")
+    assert is_at_home(world, "e-1") and "couldn't migrate home" in grown.output, str(grown)
+
+
+@case
 def both_domains_warn_of_a_return_that_keeps_failing(world):
     """The nodes are made where they could return from. Then the lender's operator migrates one to a newer Xen."""
     clerk, (same, newer) = world.home[0], world.away

@@ -177,6 +177,12 @@ void places_cpu_turn(struct daemon *d, vi_time now)
 
 /* ---- levels ---- */
 
+/* What a node of the environment sees at most, wherever it is made. Empty: nothing is hidden. */
+static struct hv_cpu level_of(struct daemon *d, const struct env *e)
+{
+    return e && e->migration.all_features ? (struct hv_cpu){0} : survey(d, 0).level;
+}
+
 int places_cpu_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
     const struct offered *o = own(d);
@@ -189,9 +195,7 @@ int places_cpu_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t
     }
 
     memcpy(env.b, body, sizeof env.b);
-    const struct env *e = envs_by_id(d, &env);
-    const struct hv_offer level = {.most = e && e->migration.all_features ? (struct hv_cpu){0}
-                                                                          : survey(d, 0).level};
+    const struct hv_offer level = {.most = level_of(d, envs_by_id(d, &env))};
     return hv_offer_encode(&level, out, HV_OFFER_MAX);
 }
 
@@ -400,7 +404,8 @@ static bool any_member_suits(struct daemon *d, const struct hv_cpu *node, char *
     return own(d) && hv_cpu_suits(node, &own(d)->offer.most, why, cap);
 }
 
-int places_way_back(struct daemon *d, const struct vi_id *host, uint64_t cpu, char *why, size_t cap)
+int places_way_back(struct daemon *d, const struct env *e, const struct vi_id *host, uint64_t cpu,
+                    char *why, size_t cap)
 {
     const struct hv_offer *there = known(d, cpu);
     struct places *p = d->places;
@@ -411,7 +416,10 @@ int places_way_back(struct daemon *d, const struct vi_id *host, uint64_t cpu, ch
             !calls_ask(d->calls, daemon_now(), host, CALL_CPU, (const uint8_t *)"", 0, on_offer, d);
     if (!there)
         return cpu ? VI_EAGAIN : 0;
-    if (any_member_suits(d, &there->fresh, reason, sizeof reason) || !reason[0])
+
+    struct hv_cpu node = there->fresh, level = level_of(d, e);
+    hv_cpu_narrow(&node, &level);
+    if (any_member_suits(d, &node, reason, sizeof reason) || !reason[0])
         return 0;
     return vi_fail(VI_EUNSUPPORTED, why, cap, "they couldn't migrate home, since %s", reason);
 }

@@ -152,11 +152,11 @@ void places_level(struct daemon *d, struct hv_description *desc, const struct vi
 struct objections;
 void places_warn_of_hidden(struct daemon *d, const struct env *e, struct objections *found);
 
-/* Could a node that is made on a host of another domain migrate to a host of this one? `cpu` is
- * that host's digest. Returns 0, VI_EUNSUPPORTED with why, or VI_EAGAIN while that host is asked.
- */
-int places_way_back(struct daemon *d, const struct vi_id *host, uint64_t cpu, char *why,
-                    size_t cap);
+/* Could a node of the environment that is made on a host of another domain, at its home's level,
+ * migrate to a host of this one? `cpu` is that host's digest. Returns 0, VI_EUNSUPPORTED with why,
+ * or VI_EAGAIN while that host is asked. */
+int places_way_back(struct daemon *d, const struct env *e, const struct vi_id *host, uint64_t cpu,
+                    char *why, size_t cap);
 
 /* What a destination says before a guest is offered to it. */
 struct places_fit {

@@ -261,7 +261,7 @@ static void judge_hosts(struct daemon *d, struct host_search *s, const struct pr
 
     for (unsigned i = 0; i < l->n;) {
         struct provision_host *h = &l->host[i];
-        int err = places_way_back(d, &h->id, h->cpu, why, sizeof why);
+        int err = places_way_back(d, envs_by_id(d, &q->env), &h->id, h->cpu, why, sizeof why);
 
         if (err == VI_EAGAIN && daemon_now() - s->since <= JUDGING_MOST)
             return;
