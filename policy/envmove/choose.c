@@ -42,8 +42,7 @@ static struct envmove_choice *entry(struct envmove_choice *all, unsigned *n,
         return &all[known];
     if (*n == ENVS)
         return NULL;
-    memset(&all[*n], 0, sizeof all[0]);
-    all[*n].env = *env;
+    all[*n] = (struct envmove_choice){.env = *env, .sharing = 1};
     return &all[(*n)++];
 }
 
@@ -60,7 +59,8 @@ static void add(struct envmove_choice *c, const struct envmove_guest *g,
     l->busy_pct += g->busy_pct;
     c->visits |= g->visit.is;
     c->age = g->age > c->age ? g->age : c->age;
-    c->speed = served_slower(c->speed, envmove_speed_with(h, 0));
+    c->speed = served_slower(c->speed, h->speed);
+    c->sharing = fmin(c->sharing, envmove_sharing_with(h, 0));
 }
 
 static unsigned gather(struct envmove_choice *all, struct hosts hosts)

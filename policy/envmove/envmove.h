@@ -107,6 +107,7 @@ struct envmove_guest {
     double traffic, traffic_behind;
     double busy_pct; /* the part of `pct` that guests want which compute, as a job's ranks do */
     struct policy_visit visit;
+    double least_host_pct; /* see compare_least_host_pct(); only in a look for its environment */
 };
 
 /* What a host tells about itself. */
@@ -469,11 +470,14 @@ struct envmove_load {
 
 /* The demand of a host's listed visitors that gives way to the domain's own guests. */
 double envmove_yielding_pct(const struct envmove_seen *h);
-/* The rate in MHz that a vCPU has on that host with so much more demand, less what sharing takes.
- */
-uint32_t envmove_speed_with(const struct envmove_seen *h, double more_pct);
+/* The served_sharing() of that host with so much more demand. */
+double envmove_sharing_with(const struct envmove_seen *h, double more_pct);
 /* The part of its demand that a guest of that host gets. */
 double envmove_served(const struct envmove_seen *h, const struct envmove_guest *g);
+
+/* How many guests migrate at the same time over a link of that speed. Guests that compute change
+ * their memory meanwhile, so the slower their streams are, the more must be sent again. */
+unsigned envmove_at_once(const struct envmove_config *cfg, double kb_s, bool computes);
 
 struct envmove_price {
     double copy_s; /* until all have arrived */
@@ -494,6 +498,7 @@ struct envmove_choice {
     struct vi_id env;
     struct envmove_load load;
     uint32_t speed;        /* of the slowest host that it has here */
+    double sharing;        /* the least of those hosts' */
     double gain_s, cost_s; /* in CPU seconds, over the best link that it may take */
     double relief;         /* CPU seconds that are gained in each second after the move */
     vi_time horizon;

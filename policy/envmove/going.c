@@ -31,7 +31,8 @@ static unsigned unfinished(const struct envmove_lead *l, const struct vi_id *hos
 /* Distributes the domain's parallel migrations one by one, so that every host gets its turn. */
 static void deal(struct envmoves *s, struct envmove_lead *l)
 {
-    unsigned left = s->cfg.links;
+    double kb_s = envmove_link(&s->cfg.hooks, &l->plan.domain, s->cfg.bandwidth_kbps);
+    unsigned left = envmove_at_once(&s->cfg, kb_s, l->computes);
     bool more = true;
     for (unsigned i = 0; i < l->n_hosts; i++)
         l->host[i].slots = 0;
@@ -325,9 +326,13 @@ void envmove_going_held(struct envmoves *s, vi_time now, struct envmove_lead *l,
     }
     if (l->phase != LEAD_GOING)
         return;
+
+    unsigned had_left = unfinished(l, from);
     h->went |= m->flag && m->n == l->ballot;
     if (m->flag)
         take_states(l, from, m);
+    if (unfinished(l, from) < had_left)
+        l->next = now; /* its turn may be another host's now */
 }
 
 /* This host has no grant of the move. It has finished, or its grant ended before it heard of GO. */

@@ -145,11 +145,16 @@ struct envmove_moving { /* one guest of a move */
 
 struct envmove_places {
     struct vi_id env, domain, lead;
-    /* Counts how often places were assigned, from GO on. In an ASK it is envmove_stamp() instead,
-     * and in a ROOM the speed of the slowest place. */
+    /* Counts how often places were assigned, from GO on. In an ASK it is envmove_stamp(). */
     unsigned version;
     unsigned n;
     struct envmove_moving g[ENVMOVE_GUESTS];
+};
+
+/* What a guest would have on its place, in the terms of policy/host/job/served.h. */
+struct envmove_offered {
+    uint32_t speed;
+    double sharing, limit_pct;
 };
 
 struct envmove_msg {
@@ -158,7 +163,9 @@ struct envmove_msg {
     uint64_t n;        /* a ballot, or the number of a question */
     /* ASK and its answers: the round; GO: number of turns; GRANT, GRANTED: the question's number */
     unsigned round;
-    bool flag; /* HELD: the host has GO; NONE: its guests are gone; COUNT: it was found whole */
+    /* HELD: the host has GO; NONE: its guests are gone; COUNT: it was found whole; ROOM: it has
+     * `offered`, which only a first ASK with a stamp gets */
+    bool flag;
     struct vi_id env, home, guest, peer;
     uint64_t kb;
     double pct;
@@ -171,6 +178,8 @@ struct envmove_msg {
     struct envmove_whereabouts whereabouts;
     struct envmove_tally tally;
     struct envmove_places plan;
+    unsigned n_offered;
+    struct envmove_offered offered[ENVMOVE_GUESTS];
     struct envmove_seen seen;
 };
 
@@ -204,11 +213,14 @@ struct envmove_lead {
     bool incomplete;   /* a host didn't tell which guests it has */
     bool lost_host;    /* it fell silent after GO, and may still use its leases */
     bool for_home;     /* it reunites the environment, or returns it */
+    bool computes;     /* some of its guests are busy, and not parked */
     uint32_t placed_s; /* guests stay that were placed by hand within so many seconds */
     double cpu_part;   /* room is asked for this part of each guest's demand */
-    /* The move pays only on hosts that have `least_speed` times `speed`. */
+    /* The move pays only where served_speed() against `speed`, times served_sharing(), is at least
+     * `least_pace`. */
     uint32_t speed;
-    double least_speed;
+    double least_pace;
+    double least_host_pct[ENVMOVE_GUESTS]; /* as in struct envmove_guest */
     unsigned looks;
     enum envmove_phase phase, then; /* then: the phase after GIVING_BACK */
     struct vi_id id;
@@ -232,6 +244,7 @@ struct envmove_lead {
 
 struct envmove_place {
     struct vi_id host;
+    struct envmove_offered offered; /* zeros: it isn't known */
     bool leased;
     struct envmove_asked asked;
     vi_time leased_at; /* when the lease that was given had been requested */
@@ -250,7 +263,6 @@ struct envmove_room {
     vi_time since, entered, next, heard, room_at;
     int look;
     unsigned tries, looks, replans;
-    uint32_t speed; /* of the slowest host that gets a guest */
     /* Make a new plan when the shifts that are under way have ended. Until then they take up two
      * places each. */
     bool shift_failed;
@@ -313,6 +325,7 @@ struct envmove_lease {
     uint64_t sectors; /* of its guest's disks; they aren't in the record */
     uint64_t asked;   /* the question's number */
     bool came;        /* its guest has come; kept only until the hypervisor lists it */
+    bool is_dropped;  /* while it was being written; kept only until that has ended */
     vi_time since, until;
 };
 

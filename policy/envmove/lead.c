@@ -259,6 +259,7 @@ static void take_guests(struct envmove_lead *l, const struct envmove_look *k)
                 l->more = true;
                 break;
             }
+            l->least_host_pct[l->plan.n] = g->least_host_pct;
             l->plan.g[l->plan.n++] = (struct envmove_moving){
                 .uuid = g->uuid, .from = k->host[i], .kb = g->kb, .pct = g->pct * l->cpu_part};
         }
@@ -329,6 +330,8 @@ static void looking(struct envmoves *s, vi_time now, struct envmove_lead *l)
         return;
     }
     take_guests(l, &s->looks[l->look]);
+    l->computes = envmove_count(s, &s->looks[l->look], l->placed_s).busy_pct > 0 &&
+                  !envmove_has_turn(s, &l->plan.env);
 
     bool moves = may_move(s, l, &s->looks[l->look]);
     bool awaits_guest = l->more && l->plan.n < ENVMOVE_GUESTS && envmove_is_ordered(l->ballot);
@@ -468,49 +471,6 @@ static bool all_have_passed(const struct envmove_lead *l)
     return true;
 }
 
-/* Room is confirmed. It is certain for `left`, counted from the moment when we asked. */
-static void room(struct envmoves *s, vi_time now, struct envmove_lead *l,
-                 const struct envmove_msg *m)
-{
-    vi_time asked;
-    if (!envmove_answered(&l->asked, m->n, &asked) || m->plan.n != l->plan.n ||
-        asked + m->left < now + ENVMOVE_MARGIN)
-        return; /* too long ago to rely on: ask again */
-    for (unsigned i = 0; i < l->plan.n; i++)
-        if (!vi_id_equal(&m->plan.g[i].uuid, &l->plan.g[i].uuid) || vi_id_is_zero(&m->plan.g[i].to))
-            return;
-    if (served_speed(m->plan.version, l->speed) < l->least_speed) {
-        next_domain(s, now, l, "the hosts that have room there are too slow for the move to pay");
-        return;
-    }
-
-    take_places(l, &m->plan);
-    if (!all_have_passed(l) && l->unfit_since && now - l->unfit_since > REPLANS_FOR) {
-        next_domain(s, now, l, l->why);
-        return;
-    }
-    if (!granted(l, now, ENVMOVE_MARGIN) || !all_have_passed(l)) {
-        l->renewed = now; /* grants and leases are renewed together */
-        say_all(s, now, l, ENVMOVE_MSG_GRANT);
-        return;
-    }
-    for (unsigned i = 0; i < l->plan.n; i++)
-        l->plan.g[i].to = m->plan.g[i].to;
-    l->plan.version++;
-    envmove_going_begin(s, now, l);
-}
-
-/* ---- messages ---- */
-
-static void passed(vi_time now, struct envmove_lead *l, struct envmove_lead_host *h)
-{
-    bool is_news = !h->has_passed;
-
-    h->has_passed = true;
-    if (is_news && l->phase == LEAD_ASKING && all_have_passed(l))
-        l->ask_next = now; /* the answer brings GO */
-}
-
 static void unfit(struct envmoves *s, vi_time now, struct envmove_lead *l,
                   const struct envmove_msg *m)
 {
@@ -532,6 +492,87 @@ static void unfit(struct envmoves *s, vi_time now, struct envmove_lead *l,
         l->unfit_since = now;
     if (s->cfg.hooks.representative(s->cfg.hooks.arg, &l->plan.domain, &rep))
         envmove_send(s, now, &rep, m);
+}
+
+static bool is_too_slow(const struct envmove_lead *l, const struct envmove_msg *m)
+{
+    for (const struct envmove_offered *o = m->offered; o < m->offered + m->n_offered; o++)
+        if (o->sharing > 0 && served_speed(o->speed, l->speed) * o->sharing < l->least_pace)
+            return true;
+    return false;
+}
+
+/* Such a place counts as a failed trial, so the room looks for another. An environment that goes
+ * home or joins its other part takes any. */
+static bool refuse_narrow_places(struct envmoves *s, vi_time now, struct envmove_lead *l,
+                                 const struct envmove_msg *m)
+{
+    struct envmove_msg failed = {.kind = ENVMOVE_MSG_UNFIT,
+                                 .move = l->id,
+                                 .obstacle = ENVMOVE_OF_HOST,
+                                 .why = "the hosts there have fewer CPUs than a guest has vCPUs"};
+    bool has_refused = false;
+    struct envmove_env env;
+    if (l->for_home || !s->cfg.hooks.env(s->cfg.hooks.arg, &l->plan.env, &env) ||
+        vi_id_equal(&env.home, &l->plan.domain))
+        return false;
+
+    for (unsigned i = 0; i < m->n_offered && i < l->plan.n; i++) {
+        double limit_pct = m->offered[i].limit_pct;
+        if (limit_pct <= 0 || limit_pct >= l->least_host_pct[i])
+            continue;
+
+        failed.guest = l->plan.g[i].uuid;
+        failed.peer = l->place[i];
+        unfit(s, now, l, &failed);
+        has_refused = true;
+    }
+    return has_refused;
+}
+
+/* Room is confirmed. It is certain for `left`, counted from the moment when we asked. */
+static void room(struct envmoves *s, vi_time now, struct envmove_lead *l,
+                 const struct envmove_msg *m)
+{
+    vi_time asked;
+    if (!envmove_answered(&l->asked, m->n, &asked) || m->plan.n != l->plan.n ||
+        asked + m->left < now + ENVMOVE_MARGIN)
+        return; /* too long ago to rely on: ask again */
+    for (unsigned i = 0; i < l->plan.n; i++)
+        if (!vi_id_equal(&m->plan.g[i].uuid, &l->plan.g[i].uuid) || vi_id_is_zero(&m->plan.g[i].to))
+            return;
+    if (is_too_slow(l, m)) {
+        next_domain(s, now, l, "the hosts that have room there are too slow for the move to pay");
+        return;
+    }
+
+    take_places(l, &m->plan);
+
+    bool suits = !refuse_narrow_places(s, now, l, m) && all_have_passed(l);
+    if (!suits && l->unfit_since && now - l->unfit_since > REPLANS_FOR) {
+        next_domain(s, now, l, l->why);
+        return;
+    }
+    if (!granted(l, now, ENVMOVE_MARGIN) || !suits) {
+        l->renewed = now; /* grants and leases are renewed together */
+        say_all(s, now, l, ENVMOVE_MSG_GRANT);
+        return;
+    }
+    for (unsigned i = 0; i < l->plan.n; i++)
+        l->plan.g[i].to = m->plan.g[i].to;
+    l->plan.version++;
+    envmove_going_begin(s, now, l);
+}
+
+/* ---- messages ---- */
+
+static void passed(vi_time now, struct envmove_lead *l, struct envmove_lead_host *h)
+{
+    bool is_news = !h->has_passed;
+
+    h->has_passed = true;
+    if (is_news && l->phase == LEAD_ASKING && all_have_passed(l))
+        l->ask_next = now; /* the answer brings GO */
 }
 
 static void grant_answered(struct envmoves *s, vi_time now, struct envmove_lead *l,

@@ -97,7 +97,8 @@ static bool surely_here(const struct envmoves *s, const struct vi_id *guest)
  * has come, because then it is counted already. */
 static bool counts(const struct envmoves *s, const struct envmove_lease *e)
 {
-    return e->used && !s->cfg.hooks.arriving(s->cfg.hooks.arg, &e->guest) && !here(s, &e->guest);
+    return e->used && !e->is_dropped && !s->cfg.hooks.arriving(s->cfg.hooks.arg, &e->guest) &&
+           !here(s, &e->guest);
 }
 
 unsigned envmove_leased(const struct envmoves *s, uint64_t *kb, double *pct)
@@ -273,6 +274,10 @@ bool envmove_lease_persisted(struct envmoves *s, vi_time now, const struct vi_id
         return true;
     }
     envmove_fault(s, "envmove.lease.journalled");
+    if (e->is_dropped) {
+        let_go(s, e);
+        return true;
+    }
     e->phase = LEASE_LEASED;
     expect(s, e, true);
     say(s, now, e, &e->asker);
@@ -293,23 +298,29 @@ static void renew(struct envmoves *s, vi_time now, const struct vi_id *from,
         refuse(s, now, from, m, "no lease for it is known");
 }
 
+/* Without a guest it drops all leases of the move. */
+static void drop(struct envmoves *s, const struct envmove_msg *m)
+{
+    for (struct envmove_lease *e = s->lease; e < s->lease + ENVMOVE_LEASES; e++) {
+        bool is_meant = e->used && vi_id_equal(&e->move, &m->move) &&
+                        (vi_id_is_zero(&m->guest) || vi_id_equal(&e->guest, &m->guest));
+        if (!is_meant || e->came || s->cfg.hooks.arriving(s->cfg.hooks.arg, &e->guest))
+            continue;
+
+        if (e->phase == LEASE_WRITING)
+            e->is_dropped = true;
+        else
+            let_go(s, e);
+    }
+}
+
 void envmove_lease_message(struct envmoves *s, vi_time now, const struct vi_id *from,
                            const struct envmove_msg *m)
 {
-    struct envmove_lease *e;
     switch (m->kind) {
     case ENVMOVE_MSG_LEASE: ask(s, now, from, m); break;
     case ENVMOVE_MSG_RENEW_LEASE: renew(s, now, from, m); break;
-    case ENVMOVE_MSG_DROP: /* without a guest it drops all leases of the move */
-        for (unsigned i = 0; i < ENVMOVE_LEASES; i++) {
-            e = &s->lease[i];
-            if (e->used && e->phase == LEASE_LEASED && !e->came &&
-                vi_id_equal(&e->move, &m->move) &&
-                (vi_id_is_zero(&m->guest) || vi_id_equal(&e->guest, &m->guest)) &&
-                !s->cfg.hooks.arriving(s->cfg.hooks.arg, &e->guest))
-                let_go(s, e);
-        }
-        break;
+    case ENVMOVE_MSG_DROP: drop(s, m); break;
     default: break;
     }
 }

@@ -336,6 +336,14 @@ static double least_part(const struct envmove_choice *c)
     return part < 1 && part * c->gain_s > c->cost_s ? part : 1;
 }
 
+/* A job must go clearly faster there. If it lacks little here, it must be about as fast. */
+static double least_pace(const struct envmove_choice *c, double part)
+{
+    double of_pace_here = fmin(SERVED_ENOUGH, WORTHWHILE * c->load.served / part);
+
+    return c->load.busy_pct > 0 ? of_pace_here * c->sharing : 0;
+}
+
 /* Has the link measured if its speed decides. A known one may have become faster, or was shared by
  * the migrations that have measured it. */
 static bool awaits_link(const struct envmoves *s, const struct envmove_choice *c,
@@ -399,7 +407,7 @@ static void next_choice(struct envmoves *s, vi_time now)
 
             l->cpu_part = part;
             l->speed = c->speed;
-            l->least_speed = c->load.busy_pct > 0 ? fmin(1, WORTHWHILE * c->load.served / part) : 0;
+            l->least_pace = least_pace(c, part);
             envmove_tell(s, &id, &c->env,
                          "the domain is overloaded: its %u guests would gain %.0f CPU seconds, and "
                          "it costs %.0f",

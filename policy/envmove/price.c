@@ -7,6 +7,8 @@
 
 #define UPKEEP_PCT 5.0  /* what the migration of an idle guest is worth */
 #define TALKS      64.0 /* KiB/s of each guest from which traffic counts */
+/* Four times what a busy CPU is taken to change. One stream can fill a link that has no more. */
+#define STREAM_KB_S (100.0 * 1024)
 
 double envmove_yielding_pct(const struct envmove_seen *h)
 {
@@ -17,11 +19,9 @@ double envmove_yielding_pct(const struct envmove_seen *h)
     return sum;
 }
 
-uint32_t envmove_speed_with(const struct envmove_seen *h, double more_pct)
+double envmove_sharing_with(const struct envmove_seen *h, double more_pct)
 {
-    double demand_pct = h->capacity_pct - h->free_pct + more_pct;
-
-    return (uint32_t)lround(served_mhz(h->speed) * served_sharing(&h->cores, demand_pct));
+    return served_sharing(&h->cores, h->capacity_pct - h->free_pct + more_pct);
 }
 
 double envmove_served(const struct envmove_seen *h, const struct envmove_guest *g)
@@ -49,12 +49,18 @@ double envmove_best_link(const struct envmove_hooks *h, const struct vi_id *env,
     return best;
 }
 
+unsigned envmove_at_once(const struct envmove_config *cfg, double kb_s, bool computes)
+{
+    return computes ? (unsigned)fmin(fmax(floor(kb_s / STREAM_KB_S), 1), cfg->links) : cfg->links;
+}
+
 /* Each guest works at half speed while it is copied, and not at all in its pause. Guests that
  * compute are taken for one job, which waits for every pause. If they talk, it also stands still
  * while it is split: its messages then cross a link that the copies fill. */
 struct envmove_price envmove_price(const struct envmove_config *cfg, const struct envmove_load *l)
 {
-    double guests = fmax(l->guests, 1), at_once = fmin(guests, cfg->links);
+    double guests = fmax(l->guests, 1);
+    double at_once = fmin(guests, envmove_at_once(cfg, cfg->bandwidth_kbps, l->busy_pct > 0));
     double turns = ceil(guests / at_once), stream_kb_s = cfg->bandwidth_kbps / at_once;
     struct copy_cost again = copy_cost(l->busy_pct / guests, stream_kb_s);
     double once_s = (double)l->size_kb / guests / cfg->bandwidth_kbps;

@@ -22,6 +22,8 @@
 #include "policy/host/job/blocks.h"
 #include "policy/host/job/served.h"
 
+#define DROPPED_WITHIN (250 * VI_MSEC)
+
 static struct envmove_room *find(struct envmoves *s, const struct vi_id *move)
 {
     for (unsigned i = 0; i < ENVMOVE_ROOMS; i++)
@@ -97,14 +99,20 @@ static void ask_lease(struct envmoves *s, vi_time now, struct envmove_room *r, u
     envmove_send(s, now, &r->place[i].host, &m);
 }
 
-static void plan_again(struct envmoves *s, vi_time now, struct envmove_room *r, const char *why)
+/* A look that overtook the DROPs would count the room's own leases as taken. */
+static void look_again(struct envmoves *s, vi_time now, struct envmove_room *r, const char *why)
 {
-    if (++r->tries >= ENVMOVE_TRIES) {
-        refuse(s, now, r, why);
-        return;
-    }
     drop(s, now, r);
     phase(s, now, r, ROOM_LOOKING, why);
+    r->next = now + DROPPED_WITHIN;
+}
+
+static void plan_again(struct envmoves *s, vi_time now, struct envmove_room *r, const char *why)
+{
+    if (++r->tries >= ENVMOVE_TRIES)
+        refuse(s, now, r, why);
+    else
+        look_again(s, now, r, why);
 }
 
 /* Returns how long the room is certain from now on: until the first of its leases can't be trusted
@@ -220,19 +228,19 @@ static void keep_neighbours(struct envmove_plan *plan, const struct envmove_item
     place_in_blocks(plan->place, n);
 }
 
-static uint32_t slowest_place(const struct envmove_room *r, const struct envmove_look *k)
+static void describe_places(struct envmove_room *r, const struct envmove_look *k)
 {
-    uint32_t least = 0;
-
     for (unsigned h = 0; h < k->n_hosts; h++) {
+        const struct envmove_seen *e = &k->seen[h];
         double pct = 0;
 
         for (unsigned i = 0; i < r->plan.n; i++)
             pct += vi_id_equal(&r->place[i].host, &k->host[h]) ? r->plan.g[i].pct : 0;
-        if (pct > 0)
-            least = served_slower(least, envmove_speed_with(&k->seen[h], pct));
+        for (struct envmove_place *p = r->place; p < r->place + r->plan.n; p++)
+            if (vi_id_equal(&p->host, &k->host[h]))
+                p->offered = (struct envmove_offered){e->speed, envmove_sharing_with(e, pct),
+                                                      served_limit_pct(e->capacity_pct)};
     }
-    return least < ENVMOVE_VERSION_MOST ? least : ENVMOVE_VERSION_MOST;
 }
 
 /* A job may get next to nothing abroad. So even a home without free CPUs takes it back, if an
@@ -283,7 +291,6 @@ static bool follow_turn(struct envmoves *s, vi_time now, struct envmove_room *r)
     for (unsigned i = 0; i < r->plan.n; i++)
         r->place[i].host = hosts[i];
     r->crowds = true;
-    r->speed = 0;
     if (barred_place(s, now, r))
         refuse(s, now, r, barred_place(s, now, r));
     else
@@ -365,8 +372,9 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
     }
     int err = find_places(s, now, r, bins, n, items, most, why);
 
-    r->crowds = err && may_crowd(s, r);
-    if (r->crowds) {
+    /* A host may refuse CPUs that the look has shown, until it has evaluated its guests again. */
+    r->crowds = (err || r->tries > 0) && may_crowd(s, r);
+    if (err && r->crowds) {
         overbook(bins, n, items, r->plan.n);
         err = find_places(s, now, r, bins, n, items, 0, why);
     }
@@ -377,7 +385,7 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
     memset(r->place, 0, sizeof r->place);
     for (unsigned i = 0; i < r->plan.n; i++)
         r->place[i].host = r->bins[r->shifts.place[i]];
-    r->speed = slowest_place(r, k);
+    describe_places(r, k);
     memset(r->shifted, 0, sizeof r->shifted);
     r->shift_failed = false;
     (void)budget(s, now, &r->domain, r->shifts.n_shifts);
@@ -397,7 +405,7 @@ static bool must_wait(const struct envmoves *s, const struct envmove_room *r)
 
 static void looking(struct envmoves *s, vi_time now, struct envmove_room *r)
 {
-    if (r->look < 0 && !must_wait(s, r))
+    if (r->look < 0 && now >= r->next && !must_wait(s, r))
         r->look = envmove_look_begin(s, now, NULL, &r->home);
     else if (r->look >= 0 && s->looks[r->look].done)
         plan(s, now, r);
@@ -560,12 +568,10 @@ static void trial_failed(struct envmoves *s, vi_time now, struct envmove_room *r
     bool has_leases = r->phase != ROOM_LOOKING && r->phase != ROOM_SHIFTING;
     if (!has_leases || !barred_place(s, now, r))
         return;
-    if (++r->replans > ENVMOVE_REPLANS) {
+    if (++r->replans > ENVMOVE_REPLANS)
         refuse(s, now, r, m->why);
-        return;
-    }
-    drop(s, now, r);
-    phase(s, now, r, ROOM_LOOKING, m->why);
+    else
+        look_again(s, now, r, m->why);
 }
 
 /* ---- asked ---- */
@@ -684,9 +690,13 @@ static void say_room(struct envmoves *s, vi_time now, struct envmove_room *r,
                             .round = r->round,
                             .plan = r->plan};
     m.left = sure(r, now);
-    m.plan.version = r->speed;
-    for (unsigned i = 0; i < r->plan.n; i++)
+    m.flag = r->round == 0 && r->plan.version;
+    m.plan.version = 0;
+    m.n_offered = r->plan.n;
+    for (unsigned i = 0; i < r->plan.n; i++) {
         m.plan.g[i].to = r->place[i].host;
+        m.offered[i] = r->place[i].offered;
+    }
     envmove_send(s, now, &r->lead, &m);
 }
 

@@ -10,6 +10,7 @@
 
 #include "peer/base/err.h"
 #include "policy/host/growth/standby.h"
+#include "policy/host/job/compare.h"
 #include "policy/host/job/served.h"
 
 #define OBSERVERS_LAST 1000 /* more than any part of a host that is free or lacking */
@@ -205,8 +206,10 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
         /* Some moves leave the guests behind that an operator has placed here. */
         if (x.edited && vi_id_equal(env, &x.env) && (!out->edited_name[0] || !x.placed_s))
             snprintf(out->edited_name, sizeof out->edited_name, "%s", guests[i].edited);
-        if (vi_id_equal(env, &x.env))
+        if (vi_id_equal(env, &x.env)) {
             x.traffic = policy_traffic(p, &x.uuid).all / 1024;
+            x.least_host_pct = compare_least_host_pct(p, &x.uuid);
+        }
         if (vi_id_is_zero(env) && !for_room)
             sum_up(out, &x, policy_traffic(p, &x.uuid), guests[i].on_lan);
         else if (vi_id_is_zero(env) || vi_id_equal(env, &guests[i].env))

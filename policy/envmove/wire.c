@@ -171,7 +171,8 @@ static const struct codec further_fields = CODEC(further, CODEC_UNBOUNDED, F_TUP
                 F_OPTIONAL(
                     F_BOOL(further, g.visit.is),
                     F_ROUNDED(further, g.visit.yielding_pct, 1, PCT_MAX),
-                    F_ROUNDED(further, g.visit.lacking, 100, 100))))),
+                    F_ROUNDED(further, g.visit.lacking, 100, 100),
+                    F_OPTIONAL(F_ROUNDED(further, g.least_host_pct, 1, PCT_MAX)))))),
     F_LATER));
 
 static void write_further(struct vi_writer *w, const void *seen)
@@ -207,6 +208,7 @@ static void read_further(struct vi_reader *r, void *seen)
         g->edited = x.g.edited;
         g->busy_pct = x.g.busy_pct < g->pct ? x.g.busy_pct : g->pct;
         g->visit = x.g.visit;
+        g->least_host_pct = x.g.least_host_pct;
         if (x.edited_name[0])
             memcpy(s->edited_name, x.edited_name, sizeof s->edited_name);
     }
@@ -264,6 +266,10 @@ static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_WHOLE_MAX, 
         F_CUSTOMS(PLAN_FIELDS, envmove_msg, plan, write_plan, read_plan)),
     IN(MSG(GRANT) | MSG(GRANTED) | MSG(GO) | MSG(ASK) | MSG(WAIT) | MSG(ROOM) | MSG(REFUSE) |
        MSG(TRYING), F_ANY(envmove_msg, round)),
+    IN(MSG(ROOM), F_OPTIONAL_IF(envmove_msg, flag, F_LIST(envmove_msg, offered, n_offered,
+        F_ANY(envmove_msg, offered[0].speed),
+        F_ROUNDED(envmove_msg, offered[0].sharing, 100, 100),
+        F_ROUNDED(envmove_msg, offered[0].limit_pct, 1, PCT_MAX)))),
     IN(MSG(HELD) | MSG(NONE), F_BOOL(envmove_msg, flag)),
     IN(MSG(PART),
         F_UINT(envmove_msg, round, 31),

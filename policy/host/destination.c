@@ -193,8 +193,8 @@ static const char *pays_not(const struct policy *p, const struct guest_state *g,
                             const struct vi_id *host, const struct policy_load *there)
 {
     const struct choosing *c = &p->choosing;
-    bool must_leave = mends_firm_rule(c) || (g->short_kb && !g->short_ahead);
-    if (!must_leave && compare_is_narrow(p, g, there))
+    bool is_narrow = served_limit_pct(there->capacity_pct) < compare_least_host_pct(p, &g->in.uuid);
+    if (is_narrow && !mends_firm_rule(c))
         return "it has fewer CPUs than the guest has vCPUs";
 
     const char *busy = io_unfit(p, g, there);

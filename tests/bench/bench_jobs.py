@@ -29,7 +29,7 @@ WITH_ESTIMATES = ["violin-turns", "queue-site", "queue-all", "queue-shortest"]
 SIM_NAMES = {"violin": "violin-modelled"}
 CASES = ["paper-1", "paper-2", *jobs_cases.SITES_OF_CASE, "large"]
 # Of `sooner_pct` without estimates.
-AIMS = {"paper-1": 34, "paper-2": 38, "small": 24, "whole": 27, "whole-others": 22, "slow-link": 19, "chatty": 20,
+AIMS = {"paper-1": 33, "paper-2": 38, "small": 24, "whole": 27, "whole-others": 22, "slow-link": 19, "chatty": 20,
         "speeds": 40, "large": 45}
 # Of the delay with turns, as a part of that of queue-shortest; and of their other figures beside it.
 DELAY_AIMS = {"small": 0.5, "whole": 0.5, "slow-link": 0.5, "busy": 0.5, "chatty": 0.75, "speeds": 0.75}

@@ -60,14 +60,16 @@ double compare_pace(const struct policy *p, const struct guest_state *g,
            sharing_of(&p->load, p->load.demand_pct);
 }
 
-bool compare_is_narrow(const struct policy *p, const struct guest_state *g,
-                       const struct policy_load *there)
+double compare_least_host_pct(const struct policy *p, const struct vi_id *guest)
 {
+    const struct guest_state *g = policy_guest_find(p, guest);
+    if (!g || (g->short_kb && !g->short_ahead))
+        return 0;
+
     double all_pct = policy_capped(100.0 * g->in.vcpus, g->in.cap);
     double rivals_pct = visitors_rivalry_pct(p, g) - g->demand_pct;
 
-    return WORTHWHILE * served_part(served_limit_pct(there->capacity_pct), all_pct) <
-           served_part(policy_capacity(p), rivals_pct + all_pct);
+    return all_pct * served_part(policy_capacity(p), rivals_pct + all_pct) / WORTHWHILE;
 }
 
 double compare_there(const struct policy *p, const struct guest_state *g,

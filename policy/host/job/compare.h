@@ -8,9 +8,9 @@
 /* How many times as much the guest would do there in each second on a CPU. */
 double compare_pace(const struct policy *p, const struct guest_state *g,
                     const struct policy_load *there);
-/* Is that host so small that the guest would be slower than here once all its vCPUs are busy? */
-bool compare_is_narrow(const struct policy *p, const struct guest_state *g,
-                       const struct policy_load *there);
+/* A host whose served_limit_pct() is less than this is too narrow: the guest would be slower than
+ * here once all its vCPUs are busy. 0: any host will do, because the guest lacks memory. */
+double compare_least_host_pct(const struct policy *p, const struct vi_id *guest);
 /* The part of its demand that the guest would get there, at this host's speed. */
 double compare_there(const struct policy *p, const struct guest_state *g,
                      const struct policy_load *there);

@@ -74,6 +74,30 @@ static void a_job_does_not_leave_for_slower_hosts(void **unused)
         play(SITES("slow 2 50%") "run 400s\n" VISITOR "stage job\n" ANCHORED("2", "9000s")), 0);
 }
 
+/* It is in a serial phase, so it would fit any idle host for now. */
+#define WIDE_GUEST(cpus_away)                                                                      \
+    "name jobs\ndom0 2%\nlink 10Gb/s\nrun 400s\ndomain home hosts 1 cpus 8 memory 64GB\n"          \
+    "domain away hosts 2 cpus " cpus_away " memory 64GB\n"                                         \
+    "environment job in home guests 1 vcpus 8\nstage job demand 20%\n" ANCHORED("1", "9000s")
+
+static void a_wide_guest_does_not_leave_for_narrow_hosts(void **unused)
+{
+    assert_int_equal(play(WIDE_GUEST("2")), 0);
+    tear_down(unused);
+    assert_int_equal(play(WIDE_GUEST("8")), 1);
+}
+
+/* Together they would each get a quarter of the link, and send their memory several times. */
+static void busy_guests_cross_a_slow_link_one_by_one(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SITES("") "run 200s\nlink 1Gb/s\nenvironment job in home guests 4 "
+                                    "memory 1GB used 500MB dirty 25MB/s\n"
+                                    "stage job\nat 60s move job to away\n"),
+                     4);
+    assert_in_range(run->w->sent_kb / 1024, 4 * 1000, 4 * 1400); /* MiB */
+}
+
 /* Two jobs share the cores of a host, although it has a thread for each vCPU. */
 #define SHARING(cores_away)                                                                        \
     "name jobs\ndom0 2%\nlink 10Gb/s\nrun 1800s\ndomain home hosts 1 cpus 16 cores 8 memory "      \
@@ -209,6 +233,8 @@ int main(void)
         cmocka_unit_test_teardown(it_returns_when_the_job_has_ended, tear_down),
         cmocka_unit_test_teardown(a_job_does_not_leave_for_slower_hosts, tear_down),
         cmocka_unit_test_teardown(a_job_does_not_leave_over_a_link_that_it_outwrites, tear_down),
+        cmocka_unit_test_teardown(a_wide_guest_does_not_leave_for_narrow_hosts, tear_down),
+        cmocka_unit_test_teardown(busy_guests_cross_a_slow_link_one_by_one, tear_down),
         cmocka_unit_test_teardown(a_job_leaves_for_idle_cores, tear_down),
         cmocka_unit_test_teardown(a_job_does_not_leave_for_idle_threads, tear_down),
         cmocka_unit_test_teardown(a_job_is_made_where_the_cpus_are, tear_down),

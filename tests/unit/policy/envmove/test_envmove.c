@@ -372,6 +372,7 @@ static void test_largest_messages(void **state)
             m.seen.guest[i].age = i ? VI_NEVER : 129 * VI_SEC;
             m.seen.guest[i].stays = i == 1;
             m.seen.guest[i].edited = i > 0;
+            m.seen.guest[i].least_host_pct = 12800;
         }
         memset(m.seen.edited_name, 'e', sizeof m.seen.edited_name - 1);
         n = envmove_encode(&m, b, sizeof b);
@@ -385,6 +386,7 @@ static void test_largest_messages(void **state)
             assert_true(back.seen.guest[1].stays && !back.seen.guest[2].stays);
             assert_true(!back.seen.guest[0].edited && back.seen.guest[2].edited);
             assert_string_equal(back.seen.edited_name, m.seen.edited_name);
+            assert_int_equal(back.seen.guest[0].least_host_pct, 12800);
         }
         if (k == ENVMOVE_MSG_GO)
             assert_memory_equal(&back.plan, &m.plan, sizeof m.plan);

@@ -50,6 +50,26 @@ static void test_a_lease_grows_and_does_not_shrink(void **state)
     assert_int_equal(kb, 2 * GIB);
 }
 
+static void test_a_lease_is_dropped_while_it_is_written(void **state)
+{
+    struct envmove_msg m = {.kind = ENVMOVE_MSG_LEASE, .move = {{5}}, .guest = {{2}}, .kb = GIB};
+    struct envmove_event written = {.kind = ENVMOVE_EV_PERSISTED};
+    uint64_t kb;
+    double pct;
+
+    (void)state;
+    say(&t.host[1], &m);
+    assert_int_equal(envmove_leased(t.s, &kb, &pct), 1);
+    written.id = t.fx[0].id;
+
+    m.kind = ENVMOVE_MSG_DROP;
+    say(&t.host[1], &m);
+    assert_int_equal(envmove_leased(t.s, &kb, &pct), 0);
+    step(&written);
+    assert_true(t.n_fx == 1 && t.fx[0].kind == ENVMOVE_FX_FORGET);
+    assert_false(envmove_lease_in(t.s, &m.guest, &m.env, &kb));
+}
+
 /* It comes, and is gone before anybody sees it in the list of guests: its lease goes with it, and
  * isn't given again for the move that brought it. Its environment is known to have moved. */
 static void test_it_comes_and_goes(void **state)
@@ -134,6 +154,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_lease_grows_and_does_not_shrink, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_lease_is_dropped_while_it_is_written, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lease_admits_any_cpu_demand, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
