@@ -131,6 +131,8 @@ void daemon_store_turn(struct daemon *d, vi_time now)
     struct services *s = d->services;
     unsigned n = s->n_late;
     bool was = s->stalled;
+
+    daemon_journal_turn(d, now);
     s->stalled = store_stalls(d->store);
     if (s->stalled && !daemon_warning(d, WARN_STORE)[0])
         daemon_warn(d, WARN_STORE, "%.150s can't be written: its disk stalls; see `dmesg`",

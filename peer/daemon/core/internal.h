@@ -9,7 +9,7 @@
 #define RECORDS_WAITING 512 /* records that may be on their way to the disk at once */
 
 struct record_written {
-    uint64_t handle;
+    vi_time since;
     struct vi_id id;
     record_done *done;
 };
@@ -34,7 +34,7 @@ struct late_number {
 struct services {
     int exit_status;
     struct journal *journal;
-    uint64_t next_record;
+    uint64_t last_record, last_written, last_given_up; /* they are numbered from 1 */
     struct record_written written[RECORDS_WAITING];
     struct events *events;
     struct rpc *rpc;
@@ -53,5 +53,7 @@ struct services {
 
 /* records.c */
 int daemon_journal_open(struct daemon *d, char *why, size_t cap);
+/* Lets the writes fail that wait for a disk which stalls. */
+void daemon_journal_turn(struct daemon *d, vi_time now);
 
 #endif

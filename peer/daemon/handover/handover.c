@@ -85,7 +85,7 @@ static void persist(struct daemon *d, const struct handover_effect *fx)
     struct handover_event ev = {.kind = HANDOVER_EV_PERSISTED,
                                 .id = fx->id,
                                 .err = VI_EIO,
-                                .why = "the journal's queue is full"};
+                                .why = "the journal can't be written: its disk stalls"};
     if (!fx->len || daemon_journal(d, &fx->id, persisted, fx->data, fx->len))
         step(d, &ev);
 }
