@@ -193,13 +193,20 @@ static bool awaits_failover(struct daemon *d, const struct survive_view *v)
            keyring_revoked(d->keyring, &v->entry->owner.host);
 }
 
+/* A migration's destination takes its guest as in a failover, but starts none that is off. */
+static bool takes_over(const struct daemon *d, const struct survive_view *v)
+{
+    return is_starting(d, v) && (v->ordered || !handover_has_guest(d->handovers, &v->entry->guest));
+}
+
 bool protect_orphan_next(struct daemon *d, unsigned *pos, struct protect_report *out)
 {
     struct survive_view v;
     struct found_guest g;
 
     while (survive_next(d->survive, pos, &v)) {
-        if (!awaits_failover(d, &v) || host_find_by_id(d, &v.entry->guest, &g))
+        if (!(awaits_failover(d, &v) || takes_over(d, &v)) ||
+            host_find_by_id(d, &v.entry->guest, &g))
             continue;
 
         *out = (struct protect_report){.guest = v.entry->guest, .env = v.entry->env};
@@ -217,12 +224,6 @@ static bool stands_by(const struct daemon *d, const struct survive_view *v)
     const struct kept_guest *kept = keeper_find(d->keeper, &v->entry->guest);
 
     return v->role == SURVIVE_STANDBY && !(kept && guests_is_unlisted(d, kept));
-}
-
-/* A migration's destination takes its guest as in a failover, but starts none that is off. */
-static bool takes_over(const struct daemon *d, const struct survive_view *v)
-{
-    return is_starting(d, v) && (v->ordered || !handover_has_guest(d->handovers, &v->entry->guest));
 }
 
 /* False: the name means none of the guests that this host stands by for or is taking over. */

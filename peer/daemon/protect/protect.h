@@ -93,7 +93,7 @@ void protect_start_waiting(struct daemon *d, const struct vi_id *env);
 bool protect_say_orphaned_node(struct daemon *d, const struct vi_id *env, char *why, size_t cap);
 /* Goes through those that were ordered, and don't run yet. `missing` says why. */
 bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out);
-/* The same for those of a revoked host that are to fail over to this one. */
+/* The same for those that fail over to this host, and that it doesn't list yet. */
 bool protect_orphan_next(struct daemon *d, unsigned *pos, struct protect_report *out);
 /* The name of a guest that this host protects or stands by for, or "". */
 const char *protect_guest_name(const struct daemon *d, const struct vi_id *guest);

@@ -239,6 +239,22 @@ static void after_contradiction(struct rpc_request *q)
         rpc_request_fail(q);
 }
 
+/* Its standby answers for it, but has nothing yet on which a command could act. */
+static void await_failover(struct rpc_request *q, const char *standby)
+{
+    if (vi_clock_boottime() < q->course.retry_until) {
+        q->course.tries = 0;
+        rpc_request_repeat(q);
+        return;
+    }
+
+    q->failure = (struct vi_failure){.code = VI_EAGAIN};
+    snprintf(q->failure.sentence, sizeof q->failure.sentence,
+             "%.80s is just being started on %.80s: try again when it runs", q->course.subject,
+             standby);
+    rpc_request_fail(q);
+}
+
 /* A whole migration may lie between two hosts' answers. */
 static void after_several(struct rpc_request *q, const struct places *p)
 {
@@ -253,12 +269,15 @@ static void on_survey(struct roster *r)
     struct rpc_request *q = r->call;
     const struct places p = places_in(r, q);
     bool is_clear = p.n == 1 && !p.has_tried;
+    bool fails_over = r->n_rows == 1 && r->row[0].is.reason == REASON_FAILOVER;
 
     forget(r->arg, q);
     if (is_in_transit(r) && !is_clear && lacks_subject(q))
         (daemon_now() < q->course.follows_until ? rpc_request_repeat : fail_in_transit)(q);
     else if (is_clear)
         lead(r->arg, q, p.last);
+    else if (p.has_tried && fails_over && lacks_subject(q))
+        await_failover(q, p.names);
     else if (p.has_tried)
         after_contradiction(q);
     else if (p.has_self)

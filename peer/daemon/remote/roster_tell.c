@@ -125,6 +125,8 @@ static void add_status(const struct daemon *d, struct roster_entry *e)
 {
     struct guest_status s = guest_status(d->keeper, &e->id);
     vi_time ms = s.view.age / VI_MSEC;
+    if (e->reason == REASON_FAILOVER) /* the keeper doesn't know it yet */
+        return;
 
     if (!e->state[0]) /* else it is being restored */
         snprintf(e->state, sizeof e->state, "%s", guest_state_as(&s, AS_LOCATE));
@@ -226,7 +228,11 @@ static void add_orphans(struct daemon *d, const struct roster_question *q, struc
     struct protect_report g;
 
     for (unsigned pos = 0; q->name[0] && q->remembered && protect_orphan_next(d, &pos, &g);) {
-        struct roster_entry e = {.id = g.guest, .env = g.env, .state = "starting"};
+        struct roster_entry e = {.id = g.guest,
+                                 .env = g.env,
+                                 .state = "starting",
+                                 .status = STATUS_STARTING,
+                                 .reason = REASON_FAILOVER};
 
         snprintf(e.name, sizeof e.name, "%s", g.name);
         if (roster_is_meant(q, e.name, &e.id))
