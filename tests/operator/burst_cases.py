@@ -86,6 +86,16 @@ def parallel_creations_leave_no_disk_over(world):
 
 
 @case
+def commands_for_many_environments_wait_in_a_queue(world):
+    host, names = world.home[0], [f"e{n}" for n in range(70)]
+    equip(world, 64, 64, 64)
+    for words, running in (f"create {{}} --guests 1 {SMALL}", len(names)), ("stop {}", 0), ("remove {} --force", 0):
+        all_succeed(world, [Command(host, "env " + words.format(name)) for name in names])
+        assert sum(len(running_on(each)) for each in world.home) == running
+    wait_for("no disk is left", lambda: not disks_of(world))
+
+
+@case
 def starts_wait_for_no_timer(world):
     """The times are virtual, and a datagram takes up to 2 ms."""
     host = world.home[0]

@@ -499,16 +499,6 @@ def it_is_off_on_its_way_out(case):
     return case.beside(*REMOVALS) and there_is_no_such_guest(case)
 
 
-@explains("this host works on 8 environments already")
-def its_host_has_the_most_jobs(case):
-    """The manual names this limit, and the command says to try again."""
-    began, ended = case.command.began, case.command.began + case.command.took
-    others = [action.command for lane in case.action.lane.world.lanes for action in lane.history
-              if action.kind.startswith("env ") and action is not case.action]
-    return sum(other.host is case.command.host and other.began < ended and other.began + other.took > began
-               for other in others) >= 8
-
-
 @explains("another command has made guests", "or had them a moment ago")
 def guests_are_made_beside_it(case):
     return case.beside("env resize", "env apply", "guest restore")

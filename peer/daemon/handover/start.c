@@ -73,6 +73,12 @@ static void not_begun(struct beginning *b, int err, const char *why)
     free(b);
 }
 
+/* A command waits for a moment with fewer. */
+static void postpone_for_questions(struct beginning *b)
+{
+    not_begun(b, b->wish.is_trial ? VI_EFULL : VI_EAGAIN, too_many_questions);
+}
+
 static void answer_with_handover(struct daemon *d, struct rpc_call *call, const struct vi_id *id,
                                  const struct vi_id *guest)
 {
@@ -301,7 +307,7 @@ static void try_at_destination(struct beginning *b, const struct handover_guest 
         end_trial(b, &(struct trial_result){0});
     else if (calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_TRIAL, question, (size_t)len,
                        on_tried, b))
-        not_begun(b, VI_EFULL, too_many_questions);
+        postpone_for_questions(b);
 }
 
 static void hand_to_core(struct beginning *b, const struct handover_guest *guest)
@@ -446,19 +452,19 @@ static void on_offers(void *arg, int err, const uint8_t *body, size_t len)
     }
 
     take_offers(b, err, body, len);
-    err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
-    if (err)
-        not_begun(b, err, too_many_questions);
+    if (places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b))
+        postpone_for_questions(b);
 }
 
 static void on_writers(void *arg, const char *why)
 {
     struct beginning *b = arg;
-    int err = why ? VI_EREFUSED
-                  : calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_OFFERS, (const uint8_t *)"",
-                              0, on_offers, b);
-    if (err)
-        not_begun(b, err, why ? why : too_many_questions);
+
+    if (why)
+        not_begun(b, VI_EREFUSED, why);
+    else if (calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_OFFERS, (const uint8_t *)"", 0,
+                       on_offers, b))
+        postpone_for_questions(b);
 }
 
 static void ask_writers(struct beginning *b)
@@ -470,7 +476,7 @@ static void ask_writers(struct beginning *b)
         not_begun(b, VI_EUNSUPPORTED,
                   "it has a disk on shared storage, so it stays in this domain");
     else if (shared_writers_ask(b->d, desc, on_writers, b))
-        not_begun(b, VI_EFULL, too_many_questions);
+        postpone_for_questions(b);
 }
 
 /* libxl would refuse such a guest only after its disks are copied. */
@@ -710,7 +716,7 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
                   on_offers_for_off, b)) {
         snprintf(why, cap, "%s", too_many_questions);
         free(b);
-        return VI_EFULL;
+        return VI_EAGAIN;
     }
     LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
     return 0;

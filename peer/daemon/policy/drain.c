@@ -458,8 +458,7 @@ static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id 
             return;
     }
     free(q);
-    rpc_error(call, VI_EFULL,
-              "too many questions to other hosts are under way; try again in a few seconds");
+    rpc_busy(call);
 }
 
 static void carry_out_drain_order(struct daemon *d, struct rpc_call *call,

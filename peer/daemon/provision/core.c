@@ -227,8 +227,9 @@ void provision_tick(struct provision *m, vi_time now)
         return;
     m->due = VI_NEVER;
     provision_guest_tick(m, now);
+    (void)provision_jobs_dequeue(m, now);
     provision_job_tick(m, now);
-    m->due = next_tick(m, now);
+    m->due = provision_jobs_dequeue(m, now) ? now : next_tick(m, now);
     if (provision_jobs_sweep(m, now) && m->due == VI_NEVER)
         m->due = now + SWEEP_EVERY;
 }
@@ -275,6 +276,7 @@ int provision_load(struct provision *m, vi_time now, enum provision_record kind,
     j->used = !err && vi_id_equal(&j->id, key);
     j->since = now;
     j->written = j->counted = true;
+    j->is_queued = j->phase == JOB_DROPPING; /* hundreds may have been queued before */
     if (j->used && j->phase == JOB_DROPPING)
         provision_say(j->why, "this host was restarted before all guests were made");
     if (j->used && j->phase == JOB_WAITING)

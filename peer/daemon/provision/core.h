@@ -42,6 +42,7 @@
  * guest with a second network card that is outside of the environment. */
 #define PROVISION_GUESTS    64
 #define PROVISION_JOBS      8   /* at work on one host, and as many that have waited for a turn */
+#define PROVISION_QUEUED    512 /* for a place among those */
 #define PROVISION_WAITING   512 /* for their turns */
 #define PROVISION_HERE      128 /* guests that are being made or promised on one host at a time */
 #define PROVISION_HOSTS     64  /* that one job looks at: those that suit its guests best */

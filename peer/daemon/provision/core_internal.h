@@ -6,13 +6,13 @@
 #include "peer/daemon/provision/core.h"
 
 #define PROVISION_EFFECTS    256
-#define PROVISION_GRANTS     64              /* locks at one arbiter; further jobs wait */
-#define PROVISION_COUNTED    1100            /* hosts of a census: more than can take part */
-#define PROVISION_AT_ONCE    8               /* questions of one job that may wait for an answer */
-#define PROVISION_SOON       (300 * VI_MSEC) /* until a question or a survey is repeated */
-#define PROVISION_BUSY_EVERY (250 * VI_MSEC) /* between two looks at work that takes long */
-#define PROVISION_LOOK_MOST  (8 * VI_SEC)    /* then a host counts as silent */
-#define PROVISION_SEEK_MOST  (30 * VI_SEC)   /* for a guest that has left a host to reach another */
+#define PROVISION_GRANTS     PROVISION_QUEUED /* locks at one arbiter; further jobs wait */
+#define PROVISION_COUNTED    1100             /* hosts of a census: more than can take part */
+#define PROVISION_AT_ONCE    8                /* questions of one job that may wait for an answer */
+#define PROVISION_SOON       (300 * VI_MSEC)  /* until a question or a survey is repeated */
+#define PROVISION_BUSY_EVERY (250 * VI_MSEC)  /* between two looks at work that takes long */
+#define PROVISION_LOOK_MOST  (8 * VI_SEC)     /* then a host counts as silent */
+#define PROVISION_SEEK_MOST  (30 * VI_SEC) /* for a guest that has left a host to reach another */
 /* Percent of one CPU that each vCPU of a guest is expected to use, until the guest was measured. */
 #define PROVISION_PCT_VCPU 20.0
 
@@ -291,6 +291,7 @@ struct provision_start {
 struct provision_job {
     struct provision_job *next; /* a later one */
     bool used;
+    bool is_queued; /* it does nothing until provision_jobs_dequeue() lets it begin */
     enum provision_kind kind;
     enum provision_job_phase phase;
     struct vi_id id, env;
@@ -481,6 +482,8 @@ struct provision_job *provision_job_place(struct provision *m, const struct vi_i
 /* Those that have waited for a turn are counted apart, so that they keep no order from beginning.
  */
 unsigned provision_jobs_at_work(const struct provision *m, bool have_waited);
+/* Lets the oldest queued jobs begin, as far as there are places. Returns whether any does. */
+bool provision_jobs_dequeue(struct provision *m, vi_time now);
 /* Frees jobs that have ended. Returns whether more are to go later. */
 bool provision_jobs_sweep(struct provision *m, vi_time now);
 

@@ -549,7 +549,7 @@ void provision_job_tick(struct provision *m, vi_time now)
             provision_job_forget(m, j);
         else if (j->used)
             provision_turn_tick(m, now, j);
-        if (!j->used || j->phase == JOB_OVER || j->phase == JOB_WAITING)
+        if (!j->used || j->is_queued || j->phase == JOB_OVER || j->phase == JOB_WAITING)
             continue;
         if (j->kind == PROVISION_START && !provision_may_count(m, now, j))
             continue;
@@ -661,8 +661,9 @@ int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id)
 {
     static const char why[] = "an operator has cancelled it";
     struct provision_job *j = job_of(m, id);
+    bool is_unbegun = j && j->is_queued && j->phase == JOB_PLACING;
 
-    if (j && (j->phase == JOB_WAITING || j->phase == JOB_MOVING))
+    if (is_unbegun || (j && (j->phase == JOB_WAITING || j->phase == JOB_MOVING)))
         provision_job_over(m, j, VI_ECANCELED, why);
     else if (j && j->kind == PROVISION_MAKE &&
              (j->phase == JOB_PLACING || j->phase == JOB_MAKING || j->away.retries))

@@ -13,8 +13,8 @@
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/images/images.h"
 
-#define CALLS_MOST    32
-#define RESTARTS_MOST 3              /* of the other host, during a call that changes nothing */
+#define CALLS_MOST    32 /* at a time; each further one has a client or an operation that waits */
+#define RESTARTS_MOST 3  /* of the other host, during a call that changes nothing */
 #define WAIT_FIRST    (10 * VI_MSEC) /* until a host that works is asked again */
 #define WAIT_MOST     (500 * VI_MSEC)
 #define SILENCE_MOST  (10 * VI_SEC) /* with CALL_LONGEST, below OUTCOME_KEPT */
@@ -26,21 +26,40 @@ struct remote_call {
     struct rpc_call *call;
     struct vi_id host;
     bool changes;
+    bool is_queued;
     bool is_patient; /* with a host that is silent for some seconds */
     bool has_begun;  /* there, so further questions need not carry the call */
     unsigned restarts;
     struct remote_question q;
-    vi_time due; /* VI_NEVER: a question is under way */
+    vi_time due; /* VI_NEVER: it is queued, or a question is under way */
     vi_time wait, heard;
     uint8_t *result; /* q.offset bytes of it have come */
     uint32_t total;
     uint8_t params[];
 };
 
+static void begin_oldest(struct remote *all)
+{
+    struct remote_call *r, *oldest = NULL;
+    if (all->n_calls == CALLS_MOST)
+        return;
+
+    LIST_FOREACH (r, &all->calls, link)
+        oldest = r->is_queued ? r : oldest;
+    if (!oldest)
+        return;
+
+    oldest->is_queued = false;
+    oldest->due = 0;
+    oldest->heard = daemon_now();
+    all->n_calls++;
+}
+
 static void end(struct remote_call *r)
 {
     LIST_REMOVE(r, link);
-    r->d->remote->n_calls--;
+    r->d->remote->n_calls -= !r->is_queued;
+    begin_oldest(r->d->remote);
     free(r->result);
     free(r);
 }
@@ -252,9 +271,8 @@ void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
     struct remote_call *r;
 
     VI_ASSERT(len <= REMOTE_PARAMS_MAX);
-    if (d->remote->n_calls == CALLS_MOST || !(r = malloc(sizeof *r + len))) {
-        rpc_error(call, VI_EFULL, "%d commands for other hosts are under way: try again later",
-                  CALLS_MOST);
+    if (!(r = malloc(sizeof *r + len))) {
+        rpc_error(call, VI_ENOMEM, "%s is out of memory", d->me.name);
         return;
     }
 
@@ -263,13 +281,14 @@ void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
                               .host = *host,
                               .changes = e->access & RPC_CHANGES && !only_checks(e, params, len),
                               .is_patient = !(e->access & RPC_GLANCE),
-                              .heard = daemon_now()};
+                              .is_queued = true,
+                              .due = VI_NEVER};
     vi_rng_id(&d->rng, &r->q.id);
     snprintf(r->q.method, sizeof r->q.method, "%s", e->name);
     r->q.params = memcpy(r->params, params, len);
     r->q.n_params = len;
     LIST_INSERT_HEAD(&d->remote->calls, r, link);
-    d->remote->n_calls++;
+    begin_oldest(d->remote);
     if (e->method == images_do_image_fetch)
         permit_fetch(d, host, params, len);
 }

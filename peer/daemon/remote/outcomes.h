@@ -9,7 +9,7 @@
 #include "peer/base/clock.h"
 #include "peer/base/id.h"
 
-#define OUTCOMES_MAX       256
+#define OUTCOMES_MAX       1024
 #define OUTCOMES_BYTES_MAX (32U << 20)
 #define OUTCOME_KEPT       (30 * VI_SEC) /* after its end, or the last question */
 

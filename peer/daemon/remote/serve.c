@@ -103,7 +103,7 @@ static int begin_call(struct daemon *d, const struct rpc_entry *e, const struct 
         f.code = judge(d, from, e, q, f.sentence, sizeof f.sentence);
     if (!f.code && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id,
                                        e->access & RPC_CHANGES)))
-        f.code = vi_fail(VI_EFULL, f.sentence, sizeof f.sentence,
+        f.code = vi_fail(VI_EAGAIN, f.sentence, sizeof f.sentence,
                          "%s has too many commands of other hosts: try again later", d->me.name);
     if (f.code) {
         const struct vi_reader params = {q->params, q->params + q->n_params, 0};

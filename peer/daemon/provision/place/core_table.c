@@ -3,10 +3,12 @@
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "peer/base/fail.h"
 
 #define OVER_LEAST (30 * VI_SEC) /* that a job is shown after its end, however many there are */
+#define QUEUED     "waiting for earlier commands on this host: see `violin operation list`"
 
 /* It follows the environment's name. */
 static const char *phrase_of(const struct provision_job *j)
@@ -28,14 +30,44 @@ static bool is_finished(const struct provision_job *j)
     return j->phase == JOB_OVER && !j->written;
 }
 
+static bool is_queued(const struct provision_job *j)
+{
+    return j->used && j->is_queued && j->phase != JOB_OVER;
+}
+
 unsigned provision_jobs_at_work(const struct provision *m, bool have_waited)
 {
     unsigned n = 0;
 
     for (const struct provision_job *j = m->jobs; j; j = j->next)
-        n += j->used && !is_finished(j) && j->phase != JOB_WAITING &&
-             (j->turn.tries > 0) == have_waited;
+        n += j->used && !is_finished(j) && !j->is_queued && j->phase != JOB_WAITING &&
+             j->kind != PROVISION_RESERVE && (j->turn.tries > 0) == have_waited;
     return n;
+}
+
+/* Names are reserved in a queue of their own, because their orders have no answer yet. */
+bool provision_jobs_dequeue(struct provision *m, vi_time now)
+{
+    unsigned jobs = provision_jobs_at_work(m, false), names = 0;
+    bool any = false;
+
+    for (struct provision_job *j = m->jobs; j; j = j->next) {
+        unsigned *at_work = j->kind == PROVISION_RESERVE ? &names : &jobs;
+
+        if (is_queued(j) && *at_work < PROVISION_JOBS) {
+            j->is_queued = false;
+            j->since = j->began = now;
+            if (!strcmp(j->why, QUEUED))
+                j->why[0] = '\0';
+            ++*at_work;
+            any = true;
+        } else if (is_queued(j) && !j->why[0]) {
+            provision_say(j->why, QUEUED);
+        } else if (j->used && !j->is_queued && j->kind == PROVISION_RESERVE) {
+            names++;
+        }
+    }
+    return any;
 }
 
 struct provision_job *provision_job_add(struct provision *m)
@@ -50,6 +82,7 @@ struct provision_job *provision_job_add(struct provision *m)
 static int admit(const struct provision *m, const struct vi_id *env, bool any, char *why,
                  size_t cap)
 {
+    unsigned queued = 0;
     if (!m->loaded)
         return vi_fail(VI_ESTATE, why, cap,
                        "this host has only just started; try again in a few seconds");
@@ -59,10 +92,12 @@ static int admit(const struct provision *m, const struct vi_id *env, bool any, c
             return vi_fail(VI_EEXIST, why, cap, "%s %s: see `violin operation list`", j->name,
                            phrase_of(j));
 
-    if (provision_jobs_at_work(m, false) >= PROVISION_JOBS)
+    for (const struct provision_job *j = m->jobs; j; j = j->next)
+        queued += is_queued(j);
+    if (queued >= PROVISION_QUEUED)
         return vi_fail(VI_EFULL, why, cap,
-                       "this host works on %d environments already; try again later",
-                       PROVISION_JOBS);
+                       "%d commands for environments wait on this host already; try again later",
+                       PROVISION_QUEUED);
     return 0;
 }
 
@@ -73,6 +108,8 @@ struct provision_job *provision_job_place(struct provision *m, const struct vi_i
 
     if (!(*err = admit(m, env, any, why, cap)) && !(j = provision_job_add(m)))
         *err = vi_fail(VI_ENOMEM, why, cap, "out of memory");
+    if (j)
+        j->is_queued = true;
     return j;
 }
 

@@ -403,6 +403,30 @@ static void test_hundreds_wait_and_few_work(void **state)
     assert_true(provision_deadline(m) == VI_NEVER);
 }
 
+static void test_hundreds_are_queued_and_one_more_is_refused(void **state)
+{
+    struct provision *m = w.host[0].core;
+    char why[PROVISION_WHY] = "";
+
+    (void)state;
+    m->cfg.hooks.save = save_nothing;
+    m->cfg.hooks.arbiters = NULL;
+    for (unsigned i = 0; i <= PROVISION_JOBS + PROVISION_QUEUED; i++) {
+        struct vi_id id = an_id(3000 + i);
+
+        assert_int_equal(provision_order(m, w.now, &id, &id, "job", PROVISION_STOP, false, 0, NULL,
+                                         why, sizeof why),
+                         i < PROVISION_JOBS + PROVISION_QUEUED ? 0 : VI_EFULL);
+        (void)provision_jobs_dequeue(m, w.now);
+    }
+    assert_non_null(strstr(why, "512 commands"));
+    assert_int_equal(provision_jobs_at_work(m, false), PROVISION_JOBS);
+
+    run_for(10 * VI_MIN);
+    assert_int_equal(count_jobs(NULL), PROVISION_JOBS);
+    assert_true(provision_deadline(m) == VI_NEVER);
+}
+
 #define IN_A_WORLD(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -419,6 +443,7 @@ int main(void)
         IN_A_WORLD(test_never_fits_counts_only_at_first),
         IN_A_WORLD(test_it_waits_again_if_another_domain_refuses),
         IN_A_WORLD(test_a_chosen_host_and_further_nodes_need_no_turn),
+        IN_A_WORLD(test_hundreds_are_queued_and_one_more_is_refused),
         IN_A_WORLD(test_hundreds_wait_and_few_work)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
