@@ -594,8 +594,12 @@ static const char *unfit(struct envmoves *s, const struct envmove_msg *m,
     for (unsigned i = 0; i < ENVMOVE_ROOMS; i++)
         of_domain += s->room[i].used && s->room[i].phase != ROOM_REFUSED &&
                      vi_id_equal(&s->room[i].domain, domain);
-    if (of_domain >= ENVMOVE_ROOMS_EACH)
-        return "another environment of your domain is moving here already";
+    if (of_domain >= ENVMOVE_ROOMS_EACH) {
+        snprintf(text, ENVMOVE_WHY,
+                 "another environment of your domain is moving here already, and the limit is %d",
+                 ENVMOVE_ROOMS_EACH);
+        return text;
+    }
     if (!s->cfg.hooks.env(s->cfg.hooks.arg, &m->plan.env, env))
         return why_unknown(s, domain);
     if (!env->allowed)

@@ -11,6 +11,7 @@ import sys
 import examples
 from harness import main, needs, test
 from lab import ROOT, Lab, run, wait_for
+from limits import LIMITS
 
 SOURCES = "README.md deploy/doc/*.md deploy/reference/*.md xen/simulated/README.md [px]*/**/rules.md".split()
 PAGES = [name for pattern in SOURCES for name in sorted(glob.glob(os.path.join(ROOT, pattern), recursive=True))]
@@ -127,40 +128,22 @@ def on_one_machine():
         raise AssertionError(f"it hangs after {e.stdout} {e.stderr}") from None
 
 
-LIMITS = """
-HV_VIFS_MAX HV_DISKS_MAX HV_MOVABLE_MAX GUEST_DISKS HV_FILE_MAX SEED_KEYS SEED_USER_DATA SEED_DNS
-ENV_WITNESSES_MAX CONSOLE_KEPT>>10 SCREEN_VIEWERS_MOST ROUNDS_MAX HELD_BYTES>>20 HELD_AGE
-DISK_SECTORS_MAX>>31 SNAPS_A_DISK
-IMAGE_CHUNKS_MAX>>10 HV_GUESTS_MAX HELD_HOST_BYTES>>20 SWITCH_LOCAL_MACS KEEPER_MADE DISKS_MAX SNAPS_MAX SNAP_PARTS
-DISK_STANDBYS_MAX DISK_MAKINGS
-(BULK_STREAMS_MAX-STREAMS_ELSE)//2 DISK_SETS_MAX HANDOVERS_MAX SURVIVE_REPLICAS SURVIVE_REGISTERS
-PACE_SAMPLES IMAGE_FILES_MAX
-TUNNELS_MOST OWNER_CONSOLES OWNER_CONSOLES_EACH INVITES_MAX PROVISION_JOBS PROVISION_WAITING
-HOOKS_MOST STORE_HISTORY_MAX TALLY_MOVES RPC_CLIENTS_MAX CALLS_WAITING_MAX
-CONFIG_LIST INVITE_USES_MAX PROVISION_GUESTS SWITCH_MACS SWITCH_PEERS
-ENVMOVE_GUESTS ENV_RULES CHOICE_GUESTS
-POLICY_RULE_GUESTS ENV_ALLOWED
-ENV_RECEIVERS REPLICATIONS_MAX REPLICAS_MAX POINTS_MAX RETENTION_MOST POINT_ROUNDS_MAX
-GOSSIP_MEMBERS_MAX SLEEP_HOSTS TURN_IDLE_HOSTS VIEWS_MOST ENV_MAX REVOKED_MAX DELEGATIONS_MAX
-FEDERATION_DOMAINS ENVMOVE_LEADS ENVMOVE_ROOMS FEDERATION_HOSTS_EACH FEDERATION_ENVS_EACH ENVMOVE_ROOMS_EACH
-FEDERATION_GONE_EACH FEDERATION_REPRESENT_EACH FEDERATION_AUTHORITIES FEDERATION_HOSTS FEDERATION_ENVS
-FEDERATION_GONE
-""".split()
 DEFINE = re.compile(r"^#define (\w+) +\(*(?:uint64_t\))?(\d+)u?\b(?: << (\d+))?", re.M)
 
 
 @test
 @needs()
 def limits():
-    """the table's rows, in their order, have the values of the program's constants"""
+    """the table's rows, in their order, have the values of the program's constants, and a test reaches each"""
     constants = {}
     for folder in ("peer", "policy", "xen", "gossip", "overlay"):
         for name in glob.glob(os.path.join(ROOT, folder, "**/*.[ch]"), recursive=True):
             for word, number, shift in DEFINE.findall(page(name)):
                 constants[word] = int(number) << int(shift or 0)
     rows = re.findall(r"^\| (.*) \| ([\d,]+) \|$", page("deploy/doc/limits.md"), re.M)
-    assert len(rows) == len(LIMITS), (len(rows), len(LIMITS))
-    for (what, value), limit in zip(rows, LIMITS):
+    assert len(rows) == len(LIMITS), f"limits.md has {len(rows)} rows, and tests/net/limits.py {len(LIMITS)}"
+    for (what, value), (limit, case, *file) in zip(rows, LIMITS):
+        assert f" {case}(" in page("tests/" + (file or ["operator/limit_cases.py"])[0]), (what, case)
         assert int(value.replace(",", "")) == eval(limit, {}, constants), (what, value, limit)
 
 

@@ -170,8 +170,8 @@ def a_node_of_a_revoked_host_is_started_on_its_standby(world):
     assert host_of(world, "e-1") is standby
 
 
-@case
-def a_guest_is_stopped_between_its_hosts_revocation_and_its_failover(world):
+def revoke_the_host_of_a_protected_node(world):
+    """Returns its standby, which hasn't started it yet, and the other host."""
     first, host, third = world.home
     create_on(world, host)
     must(world, first, "env protect e --disks --wait")
@@ -182,9 +182,28 @@ def a_guest_is_stopped_between_its_hosts_revocation_and_its_failover(world):
     clock.sleep(2)
 
     assert not domains_on(standby)
-    must(world, third if standby is first else first, "guest stop e-1")
+    return standby, third if standby is first else first
+
+
+@case
+def a_guest_is_stopped_between_its_hosts_revocation_and_its_failover(world):
+    standby, other = revoke_the_host_of_a_protected_node(world)
+    must(world, other, "guest stop e-1")
     clock.sleep(60)
-    assert not domains_on(first) + domains_on(third)
+    assert not domains_on(standby) + domains_on(other)
+
+
+@case
+def no_command_denies_a_guest_between_its_hosts_revocation_and_its_failover(world):
+    standby, other = revoke_the_host_of_a_protected_node(world)
+    orders = ["guest reboot e-1", "guest set e-1 --memory 96", "guest snapshot e-1 {}", "guest snapshots e-1",
+              "guest show e-1", "guest start e-1", "guest lock e-1", "explain e-1",
+              f"guest backup e-1 {world.lab.dir}/{{}}.tar", f"migrate e-1 {standby.name}"]
+    commands = [Command(host, words.format(host.name)) for words in orders for host in (standby, other)]
+
+    denials = [str(command) for command in commands if "no guest" in ended(world, command).output]
+    assert not denials, denials
+    assert any(command.ok for command in commands[:2]), str(commands[0])
 
 
 @case

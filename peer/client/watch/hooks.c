@@ -42,7 +42,7 @@ struct runner {
     FILE *event; /* in memory; each hook gets it as its standard input */
     uid_t owner; /* who may own hooks beside root */
     struct hooks hooks;
-    struct known known[HOOKS_MOST];
+    struct known known[HOOKS_MOST + 1];
     char host[100];
     uint64_t last; /* number of the latest event that was handed out */
     vi_time since; /* there was no hook until then */
@@ -96,7 +96,7 @@ static void on_end(int number)
 static struct known *known_of(struct runner *r, const char *path)
 {
     struct known *spare = &r->known[0];
-    for (unsigned i = 0; i < HOOKS_MOST; i++) {
+    for (unsigned i = 0; i <= HOOKS_MOST; i++) {
         if (!strcmp(r->known[i].path, path))
             return &r->known[i];
         if (!r->known[i].path[0])

@@ -66,13 +66,15 @@ void hooks_read(struct hooks *h, const char *folder, uid_t owner)
     h->n = 0;
     for (int i = 0; i < n; i++) {
         struct hook *k = &h->hook[h->n];
-        if (h->n < HOOKS_MOST) {
+        if (h->n <= HOOKS_MOST) {
             k->why[0] = 0;
-            if ((size_t)snprintf(k->path, sizeof k->path, "%s/%s", folder, entry[i]->d_name) <
+            if ((size_t)snprintf(k->path, sizeof k->path, "%s/%s", folder, entry[i]->d_name) >=
                 sizeof k->path)
-                judge(k, owner);
-            else
                 snprintf(k->why, sizeof k->why, "its path is too long");
+            else if (h->n == HOOKS_MOST)
+                snprintf(k->why, sizeof k->why, "only the first %d hooks are run", HOOKS_MOST);
+            else
+                judge(k, owner);
             h->n++;
         }
         free(entry[i]);

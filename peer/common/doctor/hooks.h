@@ -15,7 +15,8 @@ struct hook {
 
 struct hooks {
     unsigned n;
-    struct hook hook[HOOKS_MOST]; /* in the order of their names */
+    /* In the order of their names. The last place is for the first one that is too many. */
+    struct hook hook[HOOKS_MOST + 1];
 };
 
 /* Reads the folder. Hidden files, and copies that editors and package managers leave, are left out.

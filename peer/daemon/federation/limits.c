@@ -148,6 +148,11 @@ bool federation_room_representative(struct daemon *d, const struct vi_id *id, co
     while (d->federation->gossip && gossip_member_next(d->federation->gossip, &pos, &m))
         n += member_may_live(&m) && !vi_id_equal(&m.id, id) &&
              !cert_decode(&c, m.cert, m.cert_len) && !strcmp(c.domain, domain);
+    if (n >= FEDERATION_REPRESENT_EACH)
+        federation_warn(d,
+                        "domain %s: more than %d of its hosts claim to represent it; this host "
+                        "ignores the others",
+                        domain, FEDERATION_REPRESENT_EACH);
     return n < FEDERATION_REPRESENT_EACH;
 }
 

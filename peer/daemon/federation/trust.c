@@ -69,9 +69,15 @@ static bool revocation_good(struct daemon *d, const struct revocation *r)
 static bool rollover_good(struct daemon *d, const struct rollover *o)
 {
     bool known = trust_has(d->keyring->trust, o->domain, o->after);
-    return (known || (trust_has(d->keyring->trust, o->domain, o->before) &&
-                      authorities(d, o->domain) < FEDERATION_AUTHORITIES)) &&
-           rollover_verify(o) == 0;
+    if ((!known && !trust_has(d->keyring->trust, o->domain, o->before)) || rollover_verify(o))
+        return false;
+    if (known || authorities(d, o->domain) < FEDERATION_AUTHORITIES)
+        return true;
+
+    federation_warn(
+        d, "domain %s has %d authorities, which is the most; this host ignores a further one",
+        o->domain, FEDERATION_AUTHORITIES);
+    return false;
 }
 
 /* The first byte is the kind of the statement that follows. */

@@ -563,6 +563,11 @@ static void on_taken(uv_work_t *req, int status)
     if (t->im->adding.err) {
         snprintf(t->im->adding.why, sizeof t->im->adding.why, "the image can't be added: %s",
                  vi_strerror(t->im->adding.err));
+    } else if (t->im->n == IMAGE_FILES_MAX && !image_here(d, f->hash)) {
+        t->im->adding.err = VI_EFULL;
+        snprintf(t->im->adding.why, sizeof t->im->adding.why,
+                 "this host has %d images, which is the most: remove some", IMAGE_FILES_MAX);
+        (void)unlink(f->path);
     } else if (!t->im->closing) {
         struct image_file kept = *f;
         keep_names(image_here(d, f->hash), &kept);

@@ -147,6 +147,9 @@ static void warn(struct daemon *d, vi_time now)
                     name, more);
     else if (s->stayed_up[0] && now - s->stayed_up_at < VI_HOUR)
         daemon_warn(d, WARN_SLEEP, "this host did not go to sleep: %s", s->stayed_up);
+    else if (sleep_host_at(s->core, SLEEP_HOSTS - 1))
+        daemon_warn(d, WARN_SLEEP, "%d hosts may sleep, which is the most: further ones stay awake",
+                    SLEEP_HOSTS);
     else
         daemon_warn(d, WARN_SLEEP, NULL);
 }

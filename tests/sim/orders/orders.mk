@@ -18,9 +18,9 @@ $(BUILD)/tests/orders: $(ORDERS_OBJ) $(COMMAND_STATICS) $(BUILD)/libsim.a $(BUIL
 	    -l:$(notdir $(firstword $(wildcard $(shell pkg-config --variable=libdir libuv)/libuv*.a))) $(filter-out -luv,$(LDLIBS))
 
 .PHONY: check-limits
-check-limits: need $(BUILD)/tests/orders
-	$(Q)LIMITS=1 ORDERS=$(BUILD)/tests/orders PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 86400 limits \
-	    "$(PYTHON) tests/operator/check_cases.py"
+check-limits: need $(BUILD)/tests/orders $(BUILD)/violin
+	$(Q)LIMITS=1 ORDERS=$(BUILD)/tests/orders VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 86400 \
+	    limits "$(PYTHON) tests/operator/check_cases.py" "$(PYTHON) tests/net/check_viewers.py"
 
 .PHONY: check-orders
 check-orders: need $(BUILD)/tests/orders

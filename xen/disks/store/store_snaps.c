@@ -401,7 +401,8 @@ static int prepare(struct disk_store *s, struct snap_draft *d, uint64_t now, cha
 static int check_count(const struct disk_store *s, unsigned more, char *why, size_t cap)
 {
     return s->n_snaps + more > SNAPS_MAX
-               ? vi_fail(VI_EFULL, why, cap, "this host can't have more snapshots: remove some")
+               ? vi_fail(VI_EFULL, why, cap,
+                         "a host has at most %d snapshots of disks: remove some", SNAPS_MAX)
                : 0;
 }
 

@@ -158,6 +158,42 @@ static const char *asked_for_room(unsigned each)
     return "";
 }
 
+/* Returns the reason of a refusal, or "". */
+static const char *asks_for_move(unsigned domain, unsigned move)
+{
+    static struct envmove_msg m;
+
+    id_of(&t.domain, 4, domain);
+    m = (struct envmove_msg){.kind = ENVMOVE_MSG_ASK, .n = 1, .plan.n = 1};
+    id_of(&m.move, 5, move);
+    id_of(&m.plan.env, 3, move);
+    id_of(&m.plan.g[0].uuid, 2, move);
+    m.plan.domain = t.domain;
+    m.plan.g[0].from = t.foreign;
+    m.plan.g[0].kb = (uint64_t)GIB;
+    say(&t.foreign, &m);
+
+    for (const struct envmove_effect *fx = t.fx; fx < t.fx + t.n_fx; fx++)
+        if (fx->kind == ENVMOVE_FX_SEND && !envmove_decode(&m, fx->data, fx->len) &&
+            m.kind == ENVMOVE_MSG_REFUSE)
+            return m.why;
+    return "";
+}
+
+static void test_few_environments_move_here_at_a_time(void **state)
+{
+    (void)state;
+    t.abroad = true;
+    step(&(struct envmove_event){.kind = ENVMOVE_EV_REPRESENT, .on = true});
+
+    for (unsigned n = 0; n < ENVMOVE_ROOMS; n++) {
+        assert_string_equal(asks_for_move(n / ENVMOVE_ROOMS_EACH, n), "");
+        if (n + 1 == ENVMOVE_ROOMS_EACH)
+            assert_non_null(strstr(asks_for_move(0, 100), "the limit is 2"));
+    }
+    assert_non_null(strstr(asks_for_move(100, 100), "8 environments are moving here"));
+}
+
 static void test_guests_that_cant_be_counted(void **state)
 {
     (void)state;
@@ -509,6 +545,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_short_ones_are_looked_at, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_one_that_moved_stays, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_few_environments_move_here_at_a_time, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_guests_that_cant_be_counted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_guest_that_stays_frees_its_room, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_guest_that_ends_has_not_moved, set_up, tear_down),

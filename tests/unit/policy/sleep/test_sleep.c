@@ -275,6 +275,23 @@ static void a_note_of_an_earlier_run_is_replaced(void **state)
     assert_true(d->host[3].said.version > old.version && d->host[3].said.state == SLEEP_AWAKE);
 }
 
+static void the_notes_of_further_hosts_are_refused(void **state)
+{
+    struct sleep_note note = {.version = 1, .state = SLEEP_ASLEEP};
+    struct sleep_event ev = {.kind = SLEEP_EV_NOTE, .host = {{0xff}}, .note = &note};
+    struct sleep *core = d->host[0].core;
+    (void)state;
+
+    for (unsigned n = 0; !sleep_host_at(core, SLEEP_HOSTS - 1); n++) {
+        memcpy(ev.host.b + 1, &n, sizeof n);
+        assert_int_equal(sleep_step(core, d->now, &ev), 0);
+    }
+    note.version++;
+    assert_int_equal(sleep_step(core, d->now, &ev), 0);
+    ev.host.b[0]--;
+    assert_int_equal(sleep_step(core, d->now, &ev), VI_EFULL);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 
 int main(void)
@@ -295,6 +312,7 @@ int main(void)
         TEST(a_guest_gets_the_host_that_suits_it),
         TEST(hosts_wake_for_certificates_and_for_good),
         TEST(a_note_of_an_earlier_run_is_replaced),
+        TEST(the_notes_of_further_hosts_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

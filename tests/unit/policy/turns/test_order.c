@@ -26,6 +26,18 @@ static void test_a_job_is_packed_on_the_fewest_hosts(void **state)
         assert_int_equal(j->parkings + j->migrations, 0);
 }
 
+static void test_hosts_beyond_the_limit_are_counted(void **state)
+{
+    (void)state;
+    open_world(2, 0);
+    for (unsigned beyond = 0; beyond < 2; beyond++) {
+        w.n_bystanders = TURN_IDLE_HOSTS - w.n_hosts + beyond;
+        begin((struct job){.nodes = 1, .vcpus = 2, .run_time_s = HOUR});
+        run_for(SOON);
+        assert_int_equal(turns_hosts_left_out(w.host[0].core), beyond);
+    }
+}
+
 static void test_a_spread_rule_takes_as_many_hosts_as_it_names_nodes(void **state)
 {
     (void)state;
@@ -587,6 +599,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         WORLD_TEST(test_a_job_is_packed_on_the_fewest_hosts),
+        WORLD_TEST(test_hosts_beyond_the_limit_are_counted),
         WORLD_TEST(test_a_spread_rule_takes_as_many_hosts_as_it_names_nodes),
         WORLD_TEST(test_jobs_that_come_at_once_get_different_cpus),
         WORLD_TEST(test_the_faster_host_is_taken),

@@ -91,6 +91,7 @@ static struct world {
     struct envmove_limits limits;
 
     unsigned n_hosts, n_jobs, n_flying;
+    unsigned n_bystanders; /* further hosts, of which there are only summaries */
     struct host host[HOSTS_MOST];
     struct job job[JOBS_MOST];
     struct turn_guest listed[GUESTS_MOST];
@@ -254,7 +255,11 @@ static inline bool hook_next_peer(void *arg, vi_time now, size_t *pos, struct po
             return true;
         }
     }
-    return false;
+    if (*pos >= w.n_hosts + w.n_bystanders)
+        return false;
+
+    *out = (struct policy_peer){.id = id_of('b', (*pos)++), .age = VI_SEC};
+    return true;
 }
 
 static inline bool hook_may_wish(void *arg, const struct vi_id *host)

@@ -128,6 +128,17 @@ static void test_hooks(void **unused)
     assert_string_equal(why_not("folder"), "it is no file");
     assert_int_equal(symlink("/bin/true", below("/hooks/link")), 0);
     assert_string_equal(why_not("link"), "");
+
+    for (unsigned n = hooks.n; n < HOOKS_MOST - 1; n++) {
+        char name[32];
+
+        snprintf(name, sizeof name, "hooks/more%u", n);
+        folder_put(root, name, "");
+    }
+    assert_int_equal(symlink("/bin/true", below("/hooks/y")), 0);
+    assert_int_equal(symlink("/bin/true", below("/hooks/z")), 0);
+    assert_string_equal(why_not("y"), "");
+    assert_string_equal(why_not("z"), "only the first 32 hooks are run");
 }
 
 static int begin(void **unused)
