@@ -72,65 +72,7 @@ static bool try_connection(struct cli_client *c, const struct sockaddr_un *a)
     return good;
 }
 
-/* Tells the audit trail whose login this is: the confined daemon can't look at other processes. */
-static void name_caller(const struct cli_client *c)
-{
-    const char *login = getenv("SUDO_USER"), *ssh = getenv("SSH_CONNECTION");
-    uint8_t b[256];
-    struct vi_writer w;
-
-    login = login ? login : getlogin();
-    if (!login && !ssh)
-        return;
-
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 3);
-    vi_write_uint(&w, 2);
-    vi_write_str(&w, "caller");
-    vi_write_map(&w, 2);
-    vi_write_str(&w, "login");
-    vi_write_str(&w, login);
-    vi_write_str(&w, "address");
-    vi_write_strn(&w, ssh ? ssh : "", ssh ? strcspn(ssh, " ") : 0);
-    if (!w.err)
-        (void)send(c->fd, b, w.len, MSG_NOSIGNAL); /* the first call finds a failure */
-}
-
-static void write_texts(struct vi_writer *w, const struct cli_param *p)
-{
-    vi_write_array(w, (uint32_t)p->number);
-    for (uint64_t i = 0; i < p->number; i++)
-        vi_write_str(w, p->texts[i]);
-}
-
-static void write_params(struct vi_writer *w, const struct cli_param *p)
-{
-    vi_open_map(w);
-    for (; p && p->key; p++) {
-        if (!p->given || (p->type == PARAM_TEXT && !p->text))
-            continue;
-
-        vi_write_str(w, p->key);
-        if (p->type == PARAM_TEXT) {
-            vi_write_str(w, p->text);
-        } else if (p->type == PARAM_NUMBER) {
-            vi_write_uint(w, p->number);
-        } else if (p->type == PARAM_MAP) {
-            write_params(w, p->inner);
-        } else if (p->type == PARAM_LISTS) {
-            vi_write_array(w, (uint32_t)p->number);
-            for (uint64_t i = 0; i < p->number; i++)
-                write_texts(w, (const struct cli_param *)p->inner + i);
-        } else {
-            write_texts(w, p);
-        }
-    }
-    vi_close(w);
-}
-
-/* Has the peer lead the next call to the guest or disk. Without one, it says that no call is to be
- * led anywhere unasked. */
-static void name_subject(const struct cli_client *c, const char *kind)
+static void notify(const struct cli_client *c, const char *method, const struct param *params)
 {
     uint8_t b[512];
     struct vi_writer w;
@@ -138,10 +80,23 @@ static void name_subject(const struct cli_client *c, const char *kind)
     vi_writer_init(&w, b, sizeof b);
     vi_write_array(&w, 3);
     vi_write_uint(&w, 2);
-    vi_write_str(&w, "follow");
-    write_params(&w, kind ? CLI_PARAM(kind, c->name) : NULL);
+    vi_write_str(&w, method);
+    params_write(&w, params);
     if (!w.err)
         (void)send(c->fd, b, w.len, MSG_NOSIGNAL); /* the next call finds a failure */
+}
+
+/* Tells the audit trail whose login this is: the confined daemon can't look at other processes. */
+static void name_caller(const struct cli_client *c)
+{
+    const char *login = getenv("SUDO_USER"), *ssh = getenv("SSH_CONNECTION");
+    char address[128] = "";
+
+    login = login ? login : getlogin();
+    if (ssh)
+        snprintf(address, sizeof address, "%.*s", (int)strcspn(ssh, " "), ssh);
+    if (login || ssh)
+        notify(c, "caller", PARAMS(P_TEXT("login", login), P_TEXT("address", address)));
 }
 
 /* A peer that has only just been started is waited for. 0, or an exit status with the reason
@@ -168,7 +123,7 @@ static int open_connection(struct cli_client *c)
         poll(NULL, 0, WAIT_EVERY_MS);
     }
     name_caller(c);
-    name_subject(c, NULL);
+    notify(c, "follow", NULL); /* no call is to be led to another host unasked */
     return 0;
 }
 
@@ -305,10 +260,7 @@ static const msgpack_object *notification_of(const struct cli_client *c, const c
     if (o->type != MSGPACK_OBJECT_ARRAY || o->via.array.size != 3)
         return NULL;
 
-    const msgpack_object *name = &o->via.array.ptr[1];
-    bool is_it = name->type == MSGPACK_OBJECT_STR && name->via.str.size == strlen(method) &&
-                 !memcmp(name->via.str.ptr, method, strlen(method));
-    return is_it ? &o->via.array.ptr[2] : NULL;
+    return strcmp(cli_text_of(&o->via.array.ptr[1]), method) ? NULL : &o->via.array.ptr[2];
 }
 
 int cli_send(struct cli_client *c, const char *method, const struct cli_param *params)
@@ -316,7 +268,7 @@ int cli_send(struct cli_client *c, const char *method, const struct cli_param *p
     uint8_t head[128], bytes[PARAMS_MAX];
     struct vi_writer w, body;
     vi_writer_init(&body, bytes, sizeof bytes);
-    write_params(&body, params);
+    params_write(&body, params);
     if (body.err)
         return cli_usage("the arguments are too long");
 
@@ -332,7 +284,7 @@ int cli_send(struct cli_client *c, const char *method, const struct cli_param *p
             return err;
     }
     if (c->followed && !strcmp(method, c->followed))
-        name_subject(c, c->follows);
+        notify(c, "follow", PARAM(c->follows, c->name)); /* the peer leads the call there */
     vi_writer_init(&w, head, sizeof head);
     vi_write_array(&w, 4);
     vi_write_uint(&w, 0);

@@ -5,6 +5,8 @@
 #include <msgpack.h>
 
 #include "peer/common/failure/failure.h"
+#include "peer/common/methods/method.h"
+#include "peer/common/methods/params.h"
 
 #define CLI_STOPPED    (-1)       /* no exit status: stop_fd became readable during a wait */
 #define CLI_EXISTS     (-2)       /* no exit status: what should be made exists already */
@@ -67,31 +69,9 @@ struct cli_client {
 void cli_client_init(struct cli_client *c, const char *path);
 void cli_disconnect(struct cli_client *c);
 
-/* A parameter of a call. They come as a list that CLI_PARAMS() makes; NULL is an empty one. The
- * list lasts until the end of its block, and points to its texts. */
-struct cli_param {
-    const char *key; /* NULL ends the list */
-    bool given;      /* false: it is left out */
-    enum { PARAM_TEXT, PARAM_TEXTS, PARAM_LISTS, PARAM_NUMBER, PARAM_MAP } type;
-    const char *text;
-    const char *const *texts; /* `number` of them */
-    uint64_t number;
-    const void *inner;
-};
-
-/* clang-format off */
-#define CLI_PARAMS(...)            ((const struct cli_param[]){__VA_ARGS__, {.key = NULL}})
-#define CLI_PARAM(key, text)       CLI_PARAMS(P_TEXT(key, text))
-#define P_TEXT(key, s)             P_TEXT_IF(true, key, s) /* left out if s is NULL */
-#define P_TEXT_IF(given, key, s)   {key, given, PARAM_TEXT, .text = (s)}
-#define P_TEXTS(key, s, n)         {key, (n) > 0, PARAM_TEXTS, .texts = (s), .number = (n)}
-/* `all` is an array of P_TEXTS(), whose keys don't count. */
-#define P_LISTS(key, all, n)       {key, (n) > 0, PARAM_LISTS, .inner = (all), .number = (n)}
-#define P_NUMBER(key, n)           P_NUMBER_IF(true, key, n)
-#define P_NUMBER_IF(given, key, n) {key, given, PARAM_NUMBER, .number = (n)}
-#define P_FLAG(key, on)            P_NUMBER_IF(on, key, 1)
-#define P_MAP(key, params)         {key, true, PARAM_MAP, .inner = (params)}
-/* clang-format on */
+#define cli_param  param
+#define CLI_PARAMS PARAMS
+#define CLI_PARAM  PARAM
 
 /* Calls a method and waits for its answer. *result is valid until the next call. Returns 0, or an
  * exit status with the error printed (unless `quiet`). Notifications that come meanwhile are

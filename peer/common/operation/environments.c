@@ -126,7 +126,7 @@ static bool follows_job(struct operation *o, struct vi_reader jobs, const char *
 
     memcpy(o->work, id, sizeof o->work);
     op_ask(o, on_job, "env.job", "id", o->work);
-    (void)op_reconstruct_texts(o, o->kind->method, OP_TEXTS("job", o->work));
+    (void)op_reconstruct_from(o, o->kind->method, PARAM("job", o->work));
     return true;
 }
 
@@ -168,7 +168,7 @@ static void on_stopped_guests(struct operation *o, const struct operation_answer
 
     if (!all_off)
         op_abandon(o, a);
-    else if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("environment", o->subject)))
+    else if (op_reconstruct_from(o, o->kind->method, PARAM("environment", o->subject)))
         op_done(o);
 }
 
@@ -184,19 +184,10 @@ void op_recover_env_stop(struct operation *o, const struct operation_answer *a)
 static bool drop_force(struct operation *o)
 {
     double guests = vi_field_number(op_read(&o->params), "guests");
-    uint8_t bytes[2 * OPERATION_NAME];
-    struct vi_reader order;
-    struct vi_writer w;
+    struct packed_params p = PACKED(
+        P_TEXT("env", o->subject), P_NUMBER("guests", (uint64_t)fmin(fmax(guests, 0), UINT32_MAX)));
 
-    vi_writer_init(&w, bytes, sizeof bytes);
-    vi_write_map(&w, 2);
-    vi_write_str(&w, "env");
-    vi_write_str(&w, o->subject);
-    vi_write_str(&w, "guests");
-    vi_write_uint(&w, (uint64_t)fmin(fmax(guests, 0), UINT32_MAX));
-
-    vi_reader_init(&order, bytes, w.len);
-    return op_keep(o, &o->params, order);
+    return op_keep(o, &o->params, op_read(&(struct operation_value){p.bytes, p.len}));
 }
 
 /* Only `surplus_id` binds `force` to certain guests. Without `force`, a resize deletes nothing. */
@@ -220,7 +211,7 @@ static bool finds_same_env(struct operation *o, const struct operation_answer *a
         op_look_again(o, a);
     else if (!is_gone && vi_field_is(a->is, "id", id))
         return true;
-    else if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("environment", o->subject)))
+    else if (op_reconstruct_from(o, o->kind->method, PARAM("environment", o->subject)))
         op_done(o);
     return false;
 }

@@ -422,7 +422,7 @@ static void on_sought(struct operation *o, const struct operation_answer *a)
         op_look_again(o, a);
     else if (o->with_disks)
         leave_disks(o);
-    else if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("name", o->subject)))
+    else if (op_reconstruct_from(o, o->kind->method, PARAM("name", o->subject)))
         op_done(o);
 }
 

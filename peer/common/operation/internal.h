@@ -5,6 +5,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
+#include "peer/common/methods/params.h"
 #include "peer/common/operation/operation.h"
 
 #define OP_SKEW_S 3 /* a disk or snapshot has its time from the clock of its own host */
@@ -64,9 +65,8 @@ bool op_guest_has_left(const struct operation_answer *a);
 bool op_is_forced(const struct operation *o);
 /* Makes up for a lost answer, which is also the order's if that has none. False: as op_keep(). */
 bool op_reconstruct(struct operation *o, const char *method, struct vi_reader answer);
-/* The same for a map of texts, which are given as keys and values in turn. */
-bool op_reconstruct_texts(struct operation *o, const char *method, const char *const *words);
-#define OP_TEXTS(...)    ((const char *const[]){__VA_ARGS__, NULL})
+/* The same for an answer that is made here. */
+bool op_reconstruct_from(struct operation *o, const char *method, const struct param *fields);
 #define op_param(o, key) op_text(op_read(&(o)->params), key)
 /* Of an answer that is an array. */
 struct vi_items op_items(struct vi_reader array);

@@ -161,10 +161,12 @@ static void conclude_from_place(struct operation *o, struct vi_reader place)
 
     snprintf(why, sizeof why, "Violin was restarted, and the guest is on %.80s",
              op_text(place, "host"));
-    if (op_reconstruct_texts(o, "handover.show",
-                             OP_TEXTS("id", o->work, "guest", op_text(place, "name"), "uuid",
-                                      op_text(place, "uuid"), "state", is_done ? "done" : "aborted",
-                                      is_done ? "to" : "from", op_text(place, "host"), "why", why)))
+    if (op_reconstruct_from(o, "handover.show",
+                            PARAMS(P_TEXT("id", o->work), P_TEXT("guest", op_text(place, "name")),
+                                   P_TEXT("uuid", op_text(place, "uuid")),
+                                   P_TEXT("state", is_done ? "done" : "aborted"),
+                                   P_TEXT(is_done ? "to" : "from", op_text(place, "host")),
+                                   P_TEXT("why", why))))
         conclude(o);
 }
 
@@ -224,7 +226,7 @@ static void on_handovers(struct operation *o, const struct operation_answer *a)
     for (struct vi_items h = op_items(a->is); !starts_abroad && vi_items_next(&h);) {
         if (!is_its_handover(o, h.item))
             continue;
-        if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("handover", op_text(h.item, "id"))))
+        if (op_reconstruct_from(o, o->kind->method, PARAM("handover", op_text(h.item, "id"))))
             follow(o, op_text(h.item, "id"));
         return;
     }
@@ -311,20 +313,9 @@ void op_env_move(struct operation *o, const struct operation_answer *a)
 
 static void conclude_move(struct operation *o, unsigned moved)
 {
-    uint8_t bytes[OPERATION_NAME];
-    struct vi_writer w;
-
-    vi_writer_init(&w, bytes, sizeof bytes);
-    vi_write_map(&w, 4);
-    vi_write_str(&w, "phase");
-    vi_write_str(&w, "moved");
-    vi_write_str(&w, "over");
-    vi_write_bool(&w, true);
-    vi_write_str(&w, "moved");
-    vi_write_uint(&w, moved);
-    vi_write_str(&w, "of");
-    vi_write_uint(&w, moved);
-    if (op_reconstruct(o, "env.move.show", op_read(&(struct operation_value){bytes, w.len})))
+    if (op_reconstruct_from(o, "env.move.show",
+                            PARAMS(P_TEXT("phase", "moved"), P_BOOL("over", true),
+                                   P_NUMBER("moved", moved), P_NUMBER("of", moved))))
         op_done(o);
 }
 

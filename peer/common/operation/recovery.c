@@ -60,21 +60,15 @@ bool op_reconstruct(struct operation *o, const char *method, struct vi_reader an
            (o->accepted.bytes || op_keep(o, &o->accepted, answer));
 }
 
-bool op_reconstruct_texts(struct operation *o, const char *method, const char *const *words)
+bool op_reconstruct_from(struct operation *o, const char *method, const struct param *fields)
 {
-    uint8_t bytes[16 * OPERATION_NAME];
-    struct vi_reader answer;
+    uint8_t bytes[16 * OPERATION_TEXT];
     struct vi_writer w;
 
     vi_writer_init(&w, bytes, sizeof bytes);
-    vi_open_map(&w);
-    for (; *words; words++)
-        vi_write_strn(&w, *words, strnlen(*words, OPERATION_NAME));
-    vi_close(&w);
+    params_write(&w, fields);
     VI_ASSERT(!w.err);
-
-    vi_reader_init(&answer, bytes, w.len);
-    return op_reconstruct(o, method, answer);
+    return op_reconstruct(o, method, op_read(&(struct operation_value){bytes, w.len}));
 }
 
 /* ---- looking ---- */

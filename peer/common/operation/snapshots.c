@@ -81,7 +81,7 @@ static void on_listed_for_removal(struct operation *o, const struct operation_an
         op_abandon(o, a);
     else if (is_left)
         op_repeat(o, a);
-    else if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("name", name)))
+    else if (op_reconstruct_from(o, o->kind->method, PARAM("name", name)))
         op_done(o);
 }
 

@@ -152,9 +152,10 @@ static void on_listed_for_plugging(struct operation *o, const struct operation_a
         op_abandon(o, a); /* it may have been attached again */
     else if (!has_effect)
         op_repeat(o, a);
-    else if (op_reconstruct_texts(o, o->kind->method,
-                                  OP_TEXTS("disk", op_text(disk, "name"), "guest", o->work, "vdev",
-                                           op_param(o, "vdev"), "why", caveat)))
+    else if (op_reconstruct_from(
+                 o, o->kind->method,
+                 PARAMS(P_TEXT("disk", op_text(disk, "name")), P_TEXT("guest", o->work),
+                        P_TEXT("vdev", op_param(o, "vdev")), P_TEXT("why", caveat))))
         op_done(o);
 }
 

@@ -189,11 +189,6 @@ void answers_do_host_news(struct daemon *d, struct rpc_call *call)
 
 void answers_do_domain_news(struct daemon *d, struct rpc_call *call)
 {
-    uint8_t params[32];
-    struct vi_writer w;
-
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 1);
-    put_uint(&w, "since_s", rpc_number_or(call, "since_s", 86400));
-    remote_ask_everyone(d, call, rpc_find(answers_for_members, "host.news"), &w, NULL);
+    remote_ask_everyone(d, call, rpc_find(answers_for_members, "host.news"),
+                        PARAMS(P_NUMBER("since_s", rpc_number_or(call, "since_s", 86400))), NULL);
 }

@@ -114,11 +114,6 @@ static const struct rpc_entry *find_entry(const struct rpc_entry *table, const c
     return NULL;
 }
 
-const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name)
-{
-    return find_entry(table, name, strlen(name));
-}
-
 static rpc_gate *the_gate, *the_check;
 
 void rpc_calls_pass(rpc_gate *gate)

@@ -20,62 +20,15 @@
 
 #include "peer/base/clock.h"
 #include "peer/common/failure/failure.h"
-#include "peer/base/id.h"
-#include "peer/base/wire.h"
+#include "peer/common/methods/method.h"
+#include "peer/common/methods/params.h"
 
 #define RPC_CLIENTS_MAX 512
 #define RPC_REQUEST_MAX 65536
 #define RPC_RESULT_MAX  (7u << 20) /* for `members` of the largest domain */
 #define RPC_BACKLOG_MAX (1u << 20)
 
-struct daemon;
 struct rpc;
-struct rpc_call;
-
-/* A method answers each call exactly once, now or later, with rpc_begin() and rpc_end() or with
- * rpc_error(). */
-typedef void rpc_method(struct daemon *d, struct rpc_call *call);
-
-enum rpc_access {
-    RPC_CHANGES = 1,  /* only for root and the peer's own user, and for members that may operate */
-    RPC_LOCAL = 2,    /* not for other members: it uses this host's keys, or files of the caller */
-    RPC_UNROUTED = 4, /* rpc_use() doesn't apply to it */
-    RPC_GUESTS = 8,   /* a peer that has just started must know its guests first */
-    RPC_ENVS = 256,   /* this host needs the right to change environments */
-    RPC_OTHERS = 512, /* this host needs `operate`, since it moves other hosts' guests */
-    RPC_UNRECORDED = 128, /* it only reads, or is a step of a call that is audited */
-    RPC_GLANCE = 1024,    /* its caller does without a silent host, and doesn't wait long for it */
-
-    RPC_READ = 0,
-    RPC_OPERATE = RPC_CHANGES,
-    RPC_ROOT = RPC_CHANGES | RPC_LOCAL
-};
-
-#define DAEMON_NAME 160 /* bytes for the name of a guest, an environment or a host */
-
-/* A parameter of a method. No method runs with a value that contradicts this. */
-struct rpc_param {
-    const char *name; /* NULL ends a list */
-    enum {
-        RPC_TEXT,
-        RPC_NEEDED, /* a text that must be given */
-        /* A text that may be left out, but not empty: an order for the host "$HOST" must not be
-         * carried out here because a script has forgotten to set HOST. */
-        RPC_NAME,
-        RPC_NUMBER,
-        RPC_OTHER /* a list or a map, which the method checks itself */
-    } type;
-    uint64_t most; /* the greatest number, or the bytes of a text */
-};
-
-struct rpc_entry {
-    const char *name;
-    rpc_method *method;
-    unsigned access;
-    const struct rpc_param *takes; /* see rpc_takes.h; NULL: no parameters */
-};
-/* NULL: the method has no such parameter. */
-const struct rpc_param *rpc_takes(const struct rpc_entry *e, const char *name);
 
 /* Who has made a call, for the audit trail. Each text may be empty. */
 struct rpc_caller {
@@ -158,8 +111,6 @@ bool rpc_may_change(const struct rpc_call *call);
 /* For so long, the connection's next call is made again when it fails with VI_EAGAIN. */
 void rpc_retry_next(struct rpc_call *call, vi_time span);
 
-/* NULL: the table has no such method. */
-const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name);
 /* Calls a method without a client. `done` gets the encoded result, or an error and the bytes of
  * vi_failure_pack(). */
 typedef void rpc_done(void *arg, int err, const void *bytes, size_t len);

@@ -19,11 +19,6 @@ static const struct rpc_param *find_param(const struct rpc_entry *e, const char 
     return NULL;
 }
 
-const struct rpc_param *rpc_takes(const struct rpc_entry *e, const char *name)
-{
-    return find_param(e, name, strlen(name));
-}
-
 /* A client's text may have any bytes. The message goes to the log and must be valid UTF-8. */
 static void printable(char out[SHOWN + 1], const char *text, size_t len)
 {

@@ -193,17 +193,10 @@ void rpc_request_repeat(struct rpc_request *q)
 
 static void announce_route(struct client *c, const char *name)
 {
-    uint8_t bytes[RPC_SUBJECT * 2];
-    struct vi_writer w;
+    const struct packed_params p = PACKED(P_TEXT("host", name), P_ID("host_id", &c->route.host),
+                                          P_BOOL("here", !c->route.forward));
 
-    vi_writer_init(&w, bytes, sizeof bytes);
-    vi_open_map(&w);
-    put_text(&w, "host", name);
-    put_id(&w, "host_id", &c->route.host);
-    put_bool(&w, "here", !c->route.forward);
-    vi_close(&w);
-    if (!w.err)
-        rpc_send_notification(c, "followed", bytes, w.len);
+    rpc_send_notification(c, "followed", p.bytes, p.len);
 }
 
 void rpc_request_lead(struct rpc_request *q, struct rpc_route to, const char *name)

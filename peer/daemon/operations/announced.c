@@ -41,8 +41,6 @@ static void on_announced(void *operations, int err, const void *bytes, size_t le
 void operations_announce(struct running *r, vi_time now)
 {
     struct operations *all = r->d->operations;
-    uint8_t params[2 * OPERATION_NAME];
-    struct vi_writer w;
     struct vi_id host;
     if (!is_due(r, now) || all->n_announcing == CALLS_MOST)
         return;
@@ -51,15 +49,13 @@ void operations_announce(struct running *r, vi_time now)
     if (net_member_by_name(r->d, NULL, r->op.host, &host) || vi_id_equal(&host, &r->d->me.id))
         return;
 
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 4);
-    put_text(&w, "id", r->id);
-    put_text(&w, "method", r->op.kind->method);
-    put_text(&w, "subject", r->op.subject);
-    put_uint(&w, "over", r->op.over);
+    const struct packed_params p =
+        PACKED(P_TEXT("id", r->id), P_TEXT("method", r->op.kind->method),
+               P_TEXT("subject", r->op.subject), P_NUMBER("over", r->op.over));
 
     all->n_announcing++;
-    remote_run(r->d, NULL, &host, rpc_find(all->methods, METHOD), params, w.len, on_announced, all);
+    remote_run(r->d, NULL, &host, rpc_find(all->methods, METHOD), p.bytes, p.len, on_announced,
+               all);
 }
 
 /* ---- where it acts ---- */

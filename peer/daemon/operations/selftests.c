@@ -174,7 +174,7 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
     snprintf(s->why, sizeof s->why, "%.*s", err ? (int)len : 0, err ? (const char *)bytes : "");
 }
 
-static void write_params(struct vi_writer *w, const struct chore *c, const struct leftovers *is)
+static struct packed_params params_of(const struct chore *c, const struct leftovers *is)
 {
     char guest[DAEMON_NAME], disk[DAEMON_NAME];
     const char *const names[] = {[ENVIRONMENT] = is->name,
@@ -185,10 +185,7 @@ static void write_params(struct vi_writer *w, const struct chore *c, const struc
 
     snprintf(guest, sizeof guest, "%s-1", is->name);
     snprintf(disk, sizeof disk, "%s-1-xvda", is->name);
-    vi_write_map(w, c->force ? 2 : 1);
-    put_text(w, c->key, names[c->object]);
-    if (c->force)
-        put_uint(w, "force", 1);
+    return PACKED(P_TEXT(c->key, names[c->object]), P_FLAG("force", c->force));
 }
 
 static void do_chore(struct daemon *d, struct selftest_lease *t, unsigned host)
@@ -196,13 +193,10 @@ static void do_chore(struct daemon *d, struct selftest_lease *t, unsigned host)
     struct sweep *s = &t->sweep[host];
     const struct chore *c = &chores[s->chore];
     const struct rpc_entry *e = rpc_find(d->operations->methods, c->method);
-    uint8_t params[2 * DAEMON_NAME];
-    struct vi_writer w;
+    const struct packed_params p = params_of(c, &t->is);
 
-    vi_writer_init(&w, params, sizeof params);
-    write_params(&w, c, &t->is);
     s->calling = true;
-    remote_run(d, NULL, host ? &t->is.host[host] : &d->me.id, e, params, w.len, on_answer, s);
+    remote_run(d, NULL, host ? &t->is.host[host] : &d->me.id, e, p.bytes, p.len, on_answer, s);
 }
 
 static bool is_clean(const struct daemon *d, const struct selftest_lease *t, unsigned host)

@@ -48,16 +48,10 @@ static void on_ticket(void *arg, int err, const void *bytes, size_t len)
 
 static void ask_for_ticket(struct owner_request *q)
 {
-    uint8_t params[OWNER_PARAMS];
-    struct vi_writer w;
-    if (!free_place(q))
-        return;
-
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 2);
-    put_uuid(&w, "guest", &q->guest);
-    put_uint(&w, "position", q->position);
-    owner_call_host(q, "guest.console", params, w.len, on_ticket);
+    if (free_place(q))
+        owner_call_host(q, "guest.console",
+                        PARAMS(P_UUID("guest", &q->guest), P_NUMBER("position", q->position)),
+                        on_ticket);
 }
 
 void owner_do_console(struct daemon *d, struct rpc_call *call)

@@ -53,16 +53,11 @@ bool grant_say_end(const struct env *e, char *out, size_t cap)
 /* What fails is tried again at the next look. */
 static void stop(struct daemon *d, const struct env *e, const struct vi_id *guest)
 {
-    uint8_t params[OWNER_PARAMS];
-    struct vi_writer w;
-
     grant_note_stop(d, e, guest);
 
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 2);
-    put_uuid(&w, "guest", guest);
-    put_uint(&w, "force", daemon_now() >= d->owners->watch[e->place].stop_at + SHUTDOWN_MOST);
-    rpc_run(owners_method(d, "guest.stop"), d, params, w.len, owners_ignore, NULL);
+    bool is_overdue = daemon_now() >= d->owners->watch[e->place].stop_at + SHUTDOWN_MOST;
+    const struct packed_params p = PACKED(P_UUID("guest", guest), P_NUMBER("force", is_overdue));
+    rpc_run(owners_method(d, "guest.stop"), d, p.bytes, p.len, owners_ignore, NULL);
 }
 
 /* Another domain's grant doesn't stop a guest that this domain has put on its bridge. No grant

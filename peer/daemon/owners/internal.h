@@ -14,7 +14,6 @@
 #define OWNER_CONSOLES      16
 #define OWNER_CONSOLES_EACH 4
 
-#define OWNER_PARAMS     512 /* bytes of a call that is made for an owner */
 #define FINGERPRINT_TEXT 52
 
 /* Who is at a connection. It is compared with the grant at each use. */
@@ -31,7 +30,7 @@ struct owner_request {
     const struct rpc_entry *entry;
     struct vi_id *place; /* in `asking`, or NULL */
     uint64_t force, check, position, run_time_s;
-    char nodes[OWNER_PARAMS - 200];
+    char nodes[312];
     struct vi_id guest, host;
     void (*found)(struct owner_request *q); /* when those two are known */
     char surplus_id[VI_ID_TEXT];
@@ -93,7 +92,7 @@ rpc_method owner_do_show, owner_do_locate, owner_do_usage, owner_do_env, owner_d
 /* Begins the operator's method of the same name for the guest that was found. */
 void owner_begin_for_guest(struct owner_request *q);
 /* Calls a method on that guest's host. `done` gets q. */
-void owner_call_host(struct owner_request *q, const char *method, const uint8_t *params, size_t len,
+void owner_call_host(struct owner_request *q, const char *method, const struct param *params,
                      rpc_done *done);
 /* NULL: the call has its error. */
 struct owner_request *owner_request_new(struct daemon *d, struct rpc_call *call);

@@ -24,12 +24,6 @@ static void on_shown(void *arg, int err, const void *bytes, size_t len)
 
 void owner_check_lock(struct owner_request *q, void (*then)(struct owner_request *q))
 {
-    uint8_t params[OWNER_PARAMS];
-    struct vi_writer w;
-
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 1);
-    put_uuid(&w, "guest", &q->guest);
     q->if_unlocked = then;
-    owner_call_host(q, "guest.show", params, w.len, on_shown);
+    owner_call_host(q, "guest.show", PARAMS(P_UUID("guest", &q->guest)), on_shown);
 }

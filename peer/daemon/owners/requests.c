@@ -198,11 +198,13 @@ void owner_find_guest(struct owner_request *q, void (*found)(struct owner_reques
     ask_roster(q, true, on_found);
 }
 
-void owner_call_host(struct owner_request *q, const char *method, const uint8_t *params, size_t len,
+void owner_call_host(struct owner_request *q, const char *method, const struct param *params,
                      rpc_done *done)
 {
-    remote_run(q->d, rpc_caller(q->call), &q->host, owners_method(q->d, method), params, len, done,
-               q);
+    const struct packed_params p = params_pack(params);
+
+    remote_run(q->d, rpc_caller(q->call), &q->host, owners_method(q->d, method), p.bytes, p.len,
+               done, q);
 }
 
 /* ---- operations ---- */
@@ -229,31 +231,21 @@ static void begin(struct owner_request *q, const uint64_t *guests)
 {
     const char *method = q->entry->name;
     char bridge[ENV_BRIDGE_MAX];
-    uint8_t params[OWNER_PARAMS];
-    struct vi_writer w;
-
-    vi_writer_init(&w, params, sizeof params);
-    vi_open_map(&w);
-    if (q->found)
-        put_uuid(&w, "guest", &q->guest);
-    else
-        put_text(&w, guests ? "env" : "name",
-                 owners_env_name(q->d, envs_by_id(q->d, &q->is.env), bridge));
-    if (guests)
-        put_uint(&w, "guests", *guests);
-    put_text_if_any(&w, "nodes", q->nodes);
-    if (q->run_time_s)
-        put_uint(&w, "run_time_s", q->run_time_s);
-    put_text_if_any(&w, "surplus_id", q->surplus_id);
-    put_text_if_any(&w, "snapshot", q->snapshot);
-    if (q->force && rpc_takes(q->entry, "force"))
-        put_uint(&w, "force", 1);
-    if (!strcmp(method, "guest.start"))
-        put_uint(&w, "anywhere", 1);
-    vi_close(&w);
+    char uuid[VI_UUID_TEXT];
+    const char *key = q->found ? "guest" : guests ? "env" : "name";
+    const char *subject = q->found ? vi_uuid_format(&q->guest, uuid)
+                                   : owners_env_name(q->d, envs_by_id(q->d, &q->is.env), bridge);
+    const struct packed_params p =
+        PACKED(P_TEXT(key, subject), P_NUMBER_IF(guests, "guests", guests ? *guests : 0),
+               P_TEXT_IF(q->nodes[0], "nodes", q->nodes),
+               P_NUMBER_IF(q->run_time_s, "run_time_s", q->run_time_s),
+               P_TEXT_IF(q->surplus_id[0], "surplus_id", q->surplus_id),
+               P_TEXT_IF(q->snapshot[0], "snapshot", q->snapshot),
+               P_FLAG("force", q->force && rpc_takes(q->entry, "force")),
+               P_FLAG("anywhere", !strcmp(method, "guest.start")));
 
     const struct owned_operation o = {
-        q->is.env, rpc_caller(q->call), q->found ? &q->host : NULL, method, params, w.len};
+        q->is.env, rpc_caller(q->call), q->found ? &q->host : NULL, method, p.bytes, p.len};
     operations_start_owned(q->d, &o, on_begun, q);
 }
 
@@ -381,8 +373,6 @@ void owner_do_wait(struct daemon *d, struct rpc_call *call)
     const char *id = rpc_text(call, "id");
     uint64_t after = rpc_number_or(call, "after", UINT64_MAX);
     struct owner_request *q = owner_request_new(d, call);
-    uint8_t params[OWNER_PARAMS];
-    struct vi_writer w;
     if (!q)
         return;
     if (!operations_is_owned(d, id, &q->is.env)) {
@@ -390,11 +380,8 @@ void owner_do_wait(struct daemon *d, struct rpc_call *call)
         return;
     }
 
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 2);
-    put_text(&w, "id", id);
-    put_uint(&w, "after", after);
-    rpc_run(owners_method(d, "operation.wait"), d, params, w.len, on_waited, q);
+    const struct packed_params p = PACKED(P_TEXT("id", id), P_NUMBER("after", after));
+    rpc_run(owners_method(d, "operation.wait"), d, p.bytes, p.len, on_waited, q);
 }
 
 /* ---- usage ---- */
@@ -436,15 +423,10 @@ void owner_do_usage(struct daemon *d, struct rpc_call *call)
     const char *since = rpc_text(call, "since");
     const char *until = rpc_text(call, "until");
     struct owner_request *q = owner_request_new(d, call);
-    uint8_t params[OWNER_PARAMS];
-    struct vi_writer w;
     if (!q || !take_place(q))
         return;
 
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 3);
-    put_id(&w, "env", &q->is.env);
-    put_text(&w, "since", since);
-    put_text(&w, "until", until);
-    rpc_run(owners_method(d, "usage"), d, params, w.len, on_usage, q);
+    const struct packed_params p =
+        PACKED(P_ID("env", &q->is.env), P_TEXT("since", since), P_TEXT("until", until));
+    rpc_run(owners_method(d, "usage"), d, p.bytes, p.len, on_usage, q);
 }

@@ -38,13 +38,8 @@ void grant_note_stop(struct daemon *d, const struct env *e, const struct vi_id *
 /* A start that is refused is tried again at the next look. */
 static void start(struct daemon *d, const struct vi_id *guest)
 {
-    uint8_t params[OWNER_PARAMS];
-    struct vi_writer w;
-
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 1);
-    put_uuid(&w, "guest", guest);
-    rpc_run(owners_method(d, "guest.start"), d, params, w.len, owners_ignore, NULL);
+    const struct packed_params p = PACKED(P_UUID("guest", guest));
+    rpc_run(owners_method(d, "guest.start"), d, p.bytes, p.len, owners_ignore, NULL);
 }
 
 static void settle(struct daemon *d, const struct expired_guest *stop)

@@ -71,13 +71,7 @@ bool owner_has_all_snapshots(const char *owner, const void *list, size_t len)
 
 void owner_list_snapshots(struct owner_request *q, rpc_done *done)
 {
-    uint8_t params[OWNER_PARAMS];
-    struct vi_writer w;
-
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 1);
-    put_uuid(&w, "guest", &q->guest);
-    owner_call_host(q, "guest.snapshots", params, w.len, done);
+    owner_call_host(q, "guest.snapshots", PARAMS(P_UUID("guest", &q->guest)), done);
 }
 
 /* False: the call has its error. */

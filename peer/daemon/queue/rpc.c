@@ -104,13 +104,9 @@ static void answer_without_jobs(struct rpc_call *call)
 static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id *to)
 {
     const struct rpc_entry method = {"queue", queue_do_list, RPC_READ, .takes = NULL};
-    uint8_t params[16];
-    struct vi_writer w;
 
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 1);
-    put_uint(&w, "here", 1);
-    d->queue->forward(d, call, to, &method, params, w.len);
+    const struct packed_params p = PACKED(P_NUMBER("here", 1));
+    d->queue->forward(d, call, to, &method, p.bytes, p.len);
 }
 
 void queue_do_list(struct daemon *d, struct rpc_call *call)

@@ -243,14 +243,10 @@ static void on_asked(void *adoptee, int err, const void *bytes, size_t len)
 static void ask(struct daemon *d, struct adoptee *a, const char *method)
 {
     const struct rpc_entry *e = rpc_find(d->recovery->methods, method);
-    uint8_t params[2 * VI_UUID_TEXT];
-    struct vi_writer w;
 
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 1);
-    put_uuid(&w, "guest", &a->uuid);
+    const struct packed_params p = PACKED(P_UUID("guest", &a->uuid));
     a->awaits = true;
-    rpc_run(e, d, params, w.len, on_asked, a);
+    rpc_run(e, d, p.bytes, p.len, on_asked, a);
 }
 
 static void adopt(struct daemon *d, const struct found_guest *g, vi_time now)

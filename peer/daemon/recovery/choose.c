@@ -155,9 +155,6 @@ static void begin_second_time(struct choosing *o)
 
 static void tell_next(struct choosing *o)
 {
-    uint8_t params[4 * DAEMON_NAME + CLAIM_DOMAIN];
-    struct vi_writer w;
-
     if (!o->untold.n && !o->is_second_time && o->epoch && !o->err && !o->d->stopping)
         begin_second_time(o);
     if (o->untold.n && o->d->stopping)
@@ -167,19 +164,14 @@ static void tell_next(struct choosing *o)
         return;
     }
 
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, o->is_second_time ? 5 : 3);
-    put_text(&w, "name", o->name);
-    put_text(&w, "choice", o->choice);
-    put_uint(&w, "here", 1);
-    if (o->is_second_time) {
-        put_uint(&w, "epoch", o->epoch);
-        put_text(&w, "domain", o->domain);
-    }
+    const struct packed_params p =
+        PACKED(P_TEXT("name", o->name), P_TEXT("choice", o->choice), P_NUMBER("here", 1),
+               P_NUMBER_IF(o->is_second_time, "epoch", o->epoch),
+               P_TEXT_IF(o->is_second_time, "domain", o->domain));
 
     const struct rpc_entry *e = rpc_find(o->d->recovery->methods, METHOD);
     const struct vi_id host = o->untold.id[--o->untold.n];
-    remote_run(o->d, rpc_caller(o->call), &host, e, params, w.len, on_told, o);
+    remote_run(o->d, rpc_caller(o->call), &host, e, p.bytes, p.len, on_told, o);
 }
 
 static void find_hosts(struct choosing *o, const struct env *e)

@@ -97,15 +97,10 @@ static void on_stopped(void *arg, int err, const void *bytes, size_t len)
 static void stop(struct yielding *y, bool force)
 {
     const struct rpc_entry *e = rpc_find(y->d->recovery->methods, "guest.stop");
-    uint8_t params[2 * VI_UUID_TEXT];
-    struct vi_writer w;
 
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 2);
-    put_uuid(&w, "guest", &y->guest);
-    put_uint(&w, "force", force);
+    const struct packed_params p = PACKED(P_UUID("guest", &y->guest), P_NUMBER("force", force));
     y->awaits++;
-    rpc_run(e, y->d, params, w.len, on_stopped, y);
+    rpc_run(e, y->d, p.bytes, p.len, on_stopped, y);
 }
 
 static bool make_idle(struct yielding *y, vi_time now)

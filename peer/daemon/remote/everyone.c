@@ -10,7 +10,6 @@
 /* Clients that may only read can ask for these, and must leave room for other calls. */
 #define ROUNDS_MOST 2
 #define AT_ONCE     6
-#define PARAMS_MOST 64                  /* bytes */
 #define DEPTH_MOST  (VI_WIRE_DEPTH - 3) /* of a result, which becomes a part of the answer */
 
 struct told {
@@ -24,8 +23,7 @@ struct round {
     struct rpc_call *call;
     const struct rpc_entry *method;
     void (*head)(struct vi_writer *w);
-    uint8_t params[PARAMS_MOST];
-    size_t len;
+    struct packed_params params;
     struct roll roll;
     unsigned asked, open;
     bool is_asking; /* a result may come before remote_run() returns */
@@ -73,8 +71,8 @@ static void ask_next_hosts(struct round *r)
 
         r->open++;
         r->told[i].round = r;
-        remote_run(r->d, NULL, &r->roll.host[i].id, r->method, r->params, r->len, take_result,
-                   &r->told[i]);
+        remote_run(r->d, NULL, &r->roll.host[i].id, r->method, r->params.bytes, r->params.len,
+                   take_result, &r->told[i]);
     }
     r->is_asking = false;
 
@@ -102,9 +100,9 @@ static void take_result(void *arg, int err, const void *bytes, size_t len)
 }
 
 void remote_ask_everyone(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e,
-                         const struct vi_writer *params, void (*head)(struct vi_writer *w))
+                         const struct param *params, void (*head)(struct vi_writer *w))
 {
-    VI_ASSERT(!(e->access & RPC_CHANGES) && params->len <= PARAMS_MOST);
+    VI_ASSERT(!(e->access & RPC_CHANGES));
     if (d->remote->n_rounds == ROUNDS_MOST) {
         rpc_busy(call);
         return;
@@ -114,8 +112,8 @@ void remote_ask_everyone(struct daemon *d, struct rpc_call *call, const struct r
     if (!r)
         return;
 
-    *r = (struct round){.d = d, .call = call, .method = e, .head = head, .len = params->len};
-    memcpy(r->params, params->data, params->len);
+    *r = (struct round){
+        .d = d, .call = call, .method = e, .head = head, .params = params_pack(params)};
     roll_add(&r->roll, &d->me.id, d->me.name);
     roll_add_others(&r->roll, d);
     d->remote->n_rounds++;

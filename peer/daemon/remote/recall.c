@@ -72,8 +72,7 @@ struct recall {
     struct vi_id host, representative;
     unsigned abroad;
     bool off;
-    size_t len;
-    uint8_t params[4 * VI_ID_TEXT];
+    struct packed_params params;
 };
 
 static rpc_done on_begun;
@@ -81,8 +80,8 @@ static rpc_done on_begun;
 static void ask(struct recall *c, const struct vi_id *host)
 {
     c->host = *host;
-    remote_run(c->d, rpc_caller(c->call), host, &remote_recall_methods[c->off], c->params, c->len,
-               on_begun, c);
+    remote_run(c->d, rpc_caller(c->call), host, &remote_recall_methods[c->off], c->params.bytes,
+               c->params.len, on_begun, c);
 }
 
 static void on_begun(void *arg, int err, const void *bytes, size_t len)
@@ -117,13 +116,10 @@ static void begin_step(const struct roster *r, const struct roster_row *row, str
     bool off = row->is.status == STATUS_OFF;
     const struct roster_host *h = &r->host[row->host];
     const struct federation_domain *f = federation_find(c->d, h->domain);
-    struct vi_writer w;
 
-    vi_writer_init(&w, c->params, sizeof c->params);
-    vi_write_map(&w, 1 + off);
-    put_id(&w, off ? "guest" : "env", off ? &row->is.id : &e->def.id);
+    c->params = off ? PACKED(P_ID("guest", &row->is.id), P_ID("to", &c->d->me.id))
+                    : PACKED(P_ID("env", &e->def.id));
     if (off) {
-        put_id(&w, "to", &c->d->me.id);
         e->recalls_until = daemon_now() + AWAITED;
         envs_publish(c->d);
     }
@@ -132,7 +128,6 @@ static void begin_step(const struct roster *r, const struct roster_row *row, str
     if (f && f->view.version)
         cert_peer_id(&c->representative, f->view.rep.ed);
     c->off = off;
-    c->len = w.len;
     c->abroad = r->n_rows;
     ask(c, &h->id);
 }

@@ -29,7 +29,7 @@ void remote_run(struct daemon *d, const struct rpc_caller *by, const struct vi_i
  * with the fields of `head`, which may be NULL, and with `hosts`, `silent` and `unasked`. Each of
  * `hosts` has `host`, `id` and the fields of its result. */
 void remote_ask_everyone(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e,
-                         const struct vi_writer *params, void (*head)(struct vi_writer *w));
+                         const struct param *params, void (*head)(struct vi_writer *w));
 
 /* serve.c */
 bool remote_member_operates(const struct daemon *d, const struct vi_id *member);

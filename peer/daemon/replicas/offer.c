@@ -116,14 +116,9 @@ static const struct rpc_entry manifest_method = {"guest.backup", backup_describe
 
 static void call_method(struct replica_offer *o, const struct rpc_entry *method, rpc_done *done)
 {
-    uint8_t params[2 * VI_UUID_TEXT];
-    struct vi_writer w;
-
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 1);
-    put_uuid(&w, "guest", &o->q.guest);
+    const struct packed_params p = PACKED(P_UUID("guest", &o->q.guest));
     o->refs++;
-    rpc_run(method, o->d, params, w.len, done, o);
+    rpc_run(method, o->d, p.bytes, p.len, done, o);
 }
 
 static void read_field(const void *result, size_t len, const char *key, char *out, size_t cap)

@@ -110,11 +110,7 @@ static void write_head(struct vi_writer *w)
 void answers_do_domain_details(struct daemon *d, struct rpc_call *call)
 {
     uint64_t hosts = vi_lesser(vi_greater(gossip_alive(d->gossip), 1), ROLL_MAX);
-    uint8_t params[32];
-    struct vi_writer w;
 
-    vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 1);
-    put_uint(&w, "most", GUESTS_MOST / hosts);
-    remote_ask_everyone(d, call, rpc_find(answers_for_members, "host.details"), &w, write_head);
+    remote_ask_everyone(d, call, rpc_find(answers_for_members, "host.details"),
+                        PARAMS(P_NUMBER("most", GUESTS_MOST / hosts)), write_head);
 }
