@@ -24,6 +24,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "peer/daemon/methods.h"
 #include "peer/root/agent/agent.h"
 #include "peer/base/log.h"
 #include "peer/base/systemd.h"
@@ -242,7 +243,8 @@ int main(int argc, char **argv)
                                             {"h", no_argument, NULL, 'h'}, /* stays short for it */
                                             {"version", no_argument, NULL, 'V'},
                                             {NULL, 0, NULL, 0}};
-    struct cli_context x = {.run_peer = run_supervisor, .stored_files = standalone_of_store};
+    struct cli_context x = {
+        .run_peer = run_supervisor, .stored_files = standalone_of_store, .methods = methods};
     int opt;
     violin_built_from(VIOLIN_COMMIT);
     opterr = 0;

@@ -49,7 +49,7 @@ PUBLIC = {
     "peer/daemon/disks": {"disks.h", "verify.h"}, "peer/daemon/policy": {"policy.h", "drain_sent.h", "drain_wire.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},
     "peer/daemon/protect": {"protect.h", "release.h"}, "peer/daemon/sleep": {"sleep.h"}, "peer/daemon/remote": {"choosing.h", "remote.h"}, "policy/sleep": set(),
     "peer/daemon/snapshots": {"snapshots.h"}, "peer/daemon/backup": {"backup.h"}, "peer/daemon/usage": {"usage.h"},
-    "peer/daemon/replicas": {"likeness.h", "replicas.h"}, "peer/daemon": {"peer.h"},
+    "peer/daemon/replicas": {"likeness.h", "replicas.h"}, "peer/daemon": {"methods.h", "peer.h"},
 }
 
 

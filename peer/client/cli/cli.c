@@ -367,6 +367,7 @@ static int run_command(const struct cli_context *x, struct args *a)
         return CLI_USAGE;
 
     cli_client_init(&client, x->socket);
+    client.methods = x->methods;
     client.reconnects = a->command->waits;
     client.deadline = timeout_s ? cli_seconds_now() + (double)timeout_s : 0;
     snprintf(client.other, sizeof client.other, "%s", x->host ? x->host : "");

@@ -37,14 +37,16 @@ int cli_answer_with(int status);
 /* Repeats the latest error as a line of JSON on standard error. */
 void cli_error_as_json(void);
 
+struct rpc_entry;
 struct standalone_host;
 struct standalone_file;
 
 /* What was said before the command. */
 struct cli_context {
     const char *config_file;
-    const char *socket; /* NULL: the configured one */
-    const char *host;   /* the member that shall carry it out; NULL: this one */
+    const char *socket;              /* NULL: the configured one */
+    const char *host;                /* the member that shall carry it out; NULL: this one */
+    const struct rpc_entry *methods; /* the daemon's table */
     int (*run_peer)(const char *config_file); /* `violin peer`; main.c knows its processes */
     /* Reads the daemon's records while none runs: see peer/common/keeper/standalone.h. */
     struct standalone_file *(*stored_files)(const struct standalone_host *h, unsigned *n);

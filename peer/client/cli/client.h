@@ -54,6 +54,7 @@ struct cli_client {
     char operation[40];    /* the id of the latest one: see operation.h */
     bool with_disks;       /* for the next one, as `disks` of `operation.start` */
     bool reconnects;       /* a call that can be repeated outlasts a restart of the peer */
+    const struct rpc_entry *methods; /* as in struct cli_context; needed only by commands */
     unsigned reconnections;
     bool is_cut_off;                /* the connection has ended during the latest call */
     double deadline;                /* of `--timeout`, by cli_seconds_now(); 0: there is none */

@@ -162,7 +162,18 @@ bool cli_number(const char *what, const char *text, uint64_t least, uint64_t mos
 /* The same for an amount that may have its unit: MiB, or another one of config_number(). */
 bool cli_amount(const char *what, const char *text, const char *unit, uint64_t least, uint64_t most,
                 uint64_t *out);
-/* The same for a time such as 90s, 1h30m, "2 days" or plain seconds, of at most `days` days. */
+/* For options that become numeric parameters of one method. */
+struct cli_numbers {
+    const struct rpc_entry *method;
+    bool is_wrong; /* an option was, and the reason is printed */
+};
+#define CLI_NUMBERS_OF(c, method) ((struct cli_numbers){rpc_find((c)->methods, method), false})
+/* As cli_amount(). The method's row has the greatest value, and the key's ending says the unit.
+ * text NULL: the parameter is left out. */
+struct param cli_number_param(struct cli_numbers *n, const char *key, const char *what,
+                              const char *text, uint64_t least);
+/* As cli_number(), for a time such as 90s, 1h30m, "2 days" or plain seconds, of at most `days`
+ * days. */
 bool cli_duration(const char *what, const char *text, unsigned days, uint64_t *seconds);
 /* The same, but the text may also be the point in time at which it began, such as 18:30, yesterday
  * or 2026-12-21; or, with cli_until(), the one at which it ends. They are in the local zone unless

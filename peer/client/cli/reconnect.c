@@ -3,7 +3,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/client/cli/command.h"
 #include "peer/common/operation/operation.h"
@@ -20,19 +19,15 @@ static bool has_param(const struct cli_param *p, const char *key)
     return false;
 }
 
-static bool can_be_repeated(const char *method, const struct cli_param *params)
+static bool can_be_repeated(const struct cli_client *c, const char *method,
+                            const struct param *params)
 {
-    static const char *const harmless[] = {
-        "operation.id", "operation.wait", "operation.cancel", "host.use",        "retry",
-        "locate",       "status",         "members",          "absent",          "protection",
-        "guests",       "guests.all",     "guest.show",       "guest.snapshots", "env.list",
-        "env.show",     "env.snapshots",  "disk.list",        "disk.show",       "drain.show",
-        "image.list",   "image.show"};
+    const struct rpc_entry *e = c->methods ? rpc_find(c->methods, method) : NULL;
 
-    for (unsigned i = 0; i < ARRAY_SIZE(harmless); i++)
-        if (!strcmp(method, harmless[i]))
-            return true;
-    return has_param(params, strcmp(method, "operation.start") ? "check" : "id");
+    if (!strcmp(method, "operation.start")) /* the peer knows it again by its id */
+        return has_param(params, "id");
+    return !strcmp(method, "operation.cancel") || has_param(params, "check") ||
+           (e && !(e->access & RPC_CHANGES));
 }
 
 /* A guest would not be found on a host that the peer hasn't heard yet. */
@@ -104,7 +99,8 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
         if (!c->is_cut_off || !c->reconnects || c->silent)
             return err;
 
-        if (restarts == RESTARTS_MOST || !can_be_repeated(method, params) || !reconnect(c, method))
+        if (restarts == RESTARTS_MOST || !can_be_repeated(c, method, params) ||
+            !reconnect(c, method))
             return give_up(c);
     }
 }

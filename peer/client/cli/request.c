@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
 #include "peer/base/text.h"
@@ -188,6 +189,20 @@ bool cli_amount(const char *what, const char *text, const char *unit, uint64_t l
 bool cli_number(const char *what, const char *text, uint64_t least, uint64_t most, uint64_t *out)
 {
     return cli_amount(what, text, "", least, most, out);
+}
+
+struct param cli_number_param(struct cli_numbers *n, const char *key, const char *what,
+                              const char *text, uint64_t least)
+{
+    const char *unit = vi_text_ending(key, "_mib")     ? "MiB"
+                       : vi_text_ending(key, "_mib_s") ? "MiB/s"
+                                                       : "";
+    const struct rpc_param *row = rpc_takes(n->method, key);
+    struct param p = P_NUMBER_IF(text != NULL, key, 0);
+
+    VI_ASSERT(row && row->type == RPC_NUMBER);
+    n->is_wrong = n->is_wrong || !cli_amount(what, text, unit, least, row->most, &p.number);
+    return p;
 }
 
 /* ---- answers ---- */

@@ -143,7 +143,7 @@ static void print_trust(const msgpack_object *r)
 
 static int do_federate(struct cli_client *c, struct args *a)
 {
-    uint64_t guests = 0, memory = 0, cpu = 0, share = 0;
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "federate");
     msgpack_object r;
     char room[CLI_CODE_MAX];
     if (a->card)
@@ -154,10 +154,7 @@ static int do_federate(struct cli_client *c, struct args *a)
             "with `violin federate --card`");
 
     const char *which = cli_code("card", a->arg[0], room);
-    if (!which || !cli_number("`--guests`", a->guests, 0, UINT32_MAX, &guests) ||
-        !cli_amount("`--memory`", a->memory, "MiB", 0, UINT32_MAX, &memory) ||
-        !cli_number("`--cpu`", a->cpu, 0, UINT32_MAX, &cpu) ||
-        !cli_number("`--cpu-share`", a->shares, 0, 100, &share))
+    if (!which)
         return CLI_USAGE;
 
     bool is_one_way = a->one_way && !strcmp(a->one_way, "yes");
@@ -166,12 +163,14 @@ static int do_federate(struct cli_client *c, struct args *a)
 
     /* A card that is cut short may look like a name. */
     bool is_name = which != room && cert_name_ok(which) && !strstr(which, "violin-domain");
-    const struct cli_param *p = CLI_PARAMS(
-        P_TEXT(is_name ? "domain" : "card", which), P_NUMBER_IF(a->guests, "guests", guests),
-        P_NUMBER_IF(a->memory, "memory_mib", memory), P_NUMBER_IF(a->cpu, "cpu_pct", cpu),
-        P_NUMBER_IF(a->shares, "cpu_share_pct", share),
-        P_NUMBER_IF(a->one_way, "one_way", is_one_way));
-    int err = cli_order(c, a, "federate", p, &r);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT(is_name ? "domain" : "card", which),
+                   cli_number_param(&n, "guests", "`--guests`", a->guests, 0),
+                   cli_number_param(&n, "memory_mib", "`--memory`", a->memory, 0),
+                   cli_number_param(&n, "cpu_pct", "`--cpu`", a->cpu, 0),
+                   cli_number_param(&n, "cpu_share_pct", "`--cpu-share`", a->shares, 0),
+                   P_NUMBER_IF(a->one_way, "one_way", is_one_way));
+    int err = n.is_wrong ? CLI_USAGE : cli_order(c, a, "federate", p, &r);
     if (!err && !a->json)
         print_trust(&r);
     return err;

@@ -77,22 +77,10 @@ static uint64_t number_of(const msgpack_object *e)
 
 /* ---- filters ---- */
 
-static bool has_text(const msgpack_object *e, const char *key, const char *want, size_t n)
-{
-    const msgpack_object *v = cli_get(e, key);
-    return v && v->type == MSGPACK_OBJECT_STR && v->via.str.size == n &&
-           !memcmp(v->via.str.ptr, want, n);
-}
-
 static bool is_wanted(const msgpack_object *e, const struct args *a)
 {
-    bool kind = !a->kind;
-    for (const char *k = a->kind; k && !kind; k = *k ? k + 1 : NULL) {
-        size_t n = strcspn(k, ",");
-        kind = n && has_text(e, "kind", k, n);
-        k += n;
-    }
-    return kind && (!a->subject || has_text(e, "subject", a->subject, strlen(a->subject)));
+    return (!a->kind || vi_text_has_word(a->kind, cli_text(e, "kind"), ',')) &&
+           (!a->subject || cli_text_is(e, "subject", a->subject));
 }
 
 /* ---- Ctrl-C ---- */
@@ -149,12 +137,11 @@ static void skip_older(msgpack_object *list, double oldest)
     }
 }
 
-static int print_events(struct cli_client *c, const struct args *a, uint64_t after, uint64_t limit,
+static int print_events(struct cli_client *c, const struct args *a, const struct param *p,
                         double oldest, uint64_t *last)
 {
     msgpack_object r;
-    int err =
-        cli_call(c, "events", CLI_PARAMS(P_NUMBER("after", after), P_NUMBER("limit", limit)), &r);
+    int err = cli_call(c, "events", p, &r);
     if (err)
         return err;
     skip_older(&r, oldest);
@@ -174,19 +161,22 @@ static int print_events(struct cli_client *c, const struct args *a, uint64_t aft
 static int do_events(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    uint64_t after = 0, limit = a->since ? 10000 : 50, since = 0, last = 0;
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "events");
+    const char *limit = a->limit ? a->limit : a->since ? "10000" : "50";
+    const struct param *p =
+        PARAMS(cli_number_param(&n, "after", "`--after`", a->after ? a->after : "0", 0),
+               cli_number_param(&n, "limit", "`--limit`", limit, 1));
+    uint64_t since = 0, last = 0;
     double oldest;
     int err;
-    if (!cli_number("`--after`", a->after, 0, UINT64_MAX, &after) ||
-        !cli_number("`--limit`", a->limit, 1, 10000, &limit) ||
-        !cli_since("`--since`", a->since, &since))
+    if (n.is_wrong || !cli_since("`--since`", a->since, &since))
         return CLI_USAGE;
     oldest = since ? (double)time(NULL) - (double)since : 0;
     /* New events are asked for before the list, so that none is lost between the two answers. Those
      * that are in both are printed once. */
     if (a->follow && (err = cli_call(c, "events.follow", NULL, &r)))
         return err;
-    err = print_events(c, a, after, limit, oldest, &last);
+    err = print_events(c, a, p, oldest, &last);
     if (err || !a->follow)
         return err;
     stop_on_signals(c);
@@ -231,11 +221,12 @@ static int do_trace(struct cli_client *c, struct args *a)
                                               {"area", "AREA", CLI_TEXT},
                                               {"text", "TEXT", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
-    uint64_t limit = 200;
-    if (!cli_number("`--limit`", a->limit, 1, 512, &limit))
-        return CLI_USAGE;
-    return cli_ask(c, a, "trace", CLI_PARAMS(P_NUMBER("limit", limit)), fields,
-                   "the peer has traced nothing yet");
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "trace");
+    const struct param *p =
+        PARAMS(cli_number_param(&n, "limit", "`--limit`", a->limit ? a->limit : "200", 1));
+
+    return n.is_wrong ? CLI_USAGE
+                      : cli_ask(c, a, "trace", p, fields, "the peer has traced nothing yet");
 }
 
 const struct cli_command cli_events_commands[] = {

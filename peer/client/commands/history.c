@@ -310,9 +310,11 @@ static int show_all_hosts(struct cli_client *c, struct args *a, const struct cli
 
 static int do_history(struct cli_client *c, struct args *a)
 {
-    uint64_t since = 0, limit = 100;
-    if (!cli_since("`--since`", a->since, &since) ||
-        !cli_number("`--limit`", a->limit, 1, 1000, &limit))
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "history");
+    uint64_t since = 0,
+             limit =
+                 cli_number_param(&n, "limit", "`--limit`", a->limit ? a->limit : "100", 1).number;
+    if (n.is_wrong || !cli_since("`--since`", a->since, &since))
         return CLI_USAGE;
 
     const struct cli_param *p = CLI_PARAMS(P_NUMBER("since_s", since), P_NUMBER("limit", limit),

@@ -30,10 +30,11 @@ static const struct cli_field authority_fields[] = {{"id", "AUTHORITY", CLI_TEXT
 static int do_invite(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    uint64_t uses = 1, ttl = 3600;
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "invite");
+    uint64_t ttl = 3600,
+             uses = cli_number_param(&n, "uses", "`--uses`", a->uses ? a->uses : "1", 1).number;
     int err;
-    if (!cli_number("`--uses`", a->uses, 1, 1000, &uses) ||
-        !cli_duration("`--ttl`", a->ttl, 366, &ttl))
+    if (n.is_wrong || !cli_duration("`--ttl`", a->ttl, 366, &ttl))
         return CLI_USAGE;
     const struct cli_param *p =
         CLI_PARAMS(P_NUMBER("uses", uses), P_NUMBER("ttl_s", ttl), P_FLAG("operate", a->operate),

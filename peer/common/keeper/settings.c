@@ -19,7 +19,6 @@
 #define LOCKED     "~locked="
 #define FIRST_NAME "~first_name="
 #define HOSTS_OWN  "~hosts_own="
-#define VLANS      "~vlans="
 
 /* Reads a number and the character after it. NULL: they aren't there. */
 static const char *number(const char *text, uint32_t most, char after, uint32_t *out)
@@ -116,17 +115,17 @@ bool guest_first_name(const char *options, char out[HV_NAME_MAX])
 
 void guest_note_vlans(char options[HV_OPTIONS_MAX], const char *vlans)
 {
-    char line[sizeof VLANS + HV_VLANS + 1];
+    char line[sizeof GUEST_VLANS + HV_VLANS + 1];
 
-    hv_options_drop(options, VLANS);
-    snprintf(line, sizeof line, VLANS "%s\n", vlans);
+    hv_options_drop(options, GUEST_VLANS);
+    snprintf(line, sizeof line, GUEST_VLANS "%s\n", vlans);
     if (vlans[0])
         (void)hv_options_add(options, line);
 }
 
 const char *guest_vlans(const char *options, char out[HV_VLANS])
 {
-    const char *line = hv_option(options, VLANS), *vlans = line ? line : "";
+    const char *line = hv_option(options, GUEST_VLANS), *vlans = line ? line : "";
 
     snprintf(out, HV_VLANS, "%.*s", (int)strcspn(vlans, "\n"), vlans);
     return out;
@@ -167,6 +166,13 @@ static void copy_sent(char to[HV_OPTIONS_MAX], const char *from)
     for (const char *rest = from; (rest = hv_option(rest, "~" GUEST_SENT_OPTION));)
         if (sscanf(rest, "%8" SCNx32, &mark) == 1)
             (void)guest_note_sent(to, mark);
+}
+
+void guest_settings_make_new(char options[HV_OPTIONS_MAX])
+{
+    hv_options_drop(options, LOCKED);
+    hv_options_drop(options, FIRST_NAME);
+    hv_options_drop(options, "~" GUEST_SENT_OPTION);
 }
 
 void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)

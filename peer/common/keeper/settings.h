@@ -58,8 +58,12 @@ bool guest_first_name(const char *options, char out[HV_NAME_MAX]);
 bool guest_note_sent(char options[HV_OPTIONS_MAX], uint32_t mark);
 bool guest_was_sent(const char *options, uint32_t mark);
 
+/* For a copy that is a new guest: drops the lock, the first name and those marks. */
+void guest_settings_make_new(char options[HV_OPTIONS_MAX]);
+
 /* The VLANs that its port had when it last ran, as in struct hv_guest. It starts only if its new
  * port gets the same. guest_settings_copy() takes them along. Both have "" for none. */
+#define GUEST_VLANS "~vlans="
 void guest_note_vlans(char options[HV_OPTIONS_MAX], const char *vlans);
 const char *guest_vlans(const char *options, char out[HV_VLANS]);
 /* Gives an edited guest those of `was`, unless it has other networks. */

@@ -72,9 +72,7 @@ static void make_new(struct daemon *d, struct hv_description *g, const char *nam
     snprintf(g->name, sizeof g->name, "%s", name);
     rename_in_cmdline(g);
     drop_exclusive_options(g->options);
-    hv_options_drop(g->options, "~locked=");
-    hv_options_drop(g->options, "~first_name=");
-    hv_options_drop(g->options, "~" GUEST_SENT_OPTION);
+    guest_settings_make_new(g->options);
     g->kept = false;
     for (unsigned i = 0; i < g->n_vifs; i++) {
         vi_rng_id(&d->rng, &random);

@@ -364,11 +364,9 @@ static void begin(struct daemon *d, struct rpc_call *call, enum job_kind kind)
     bool clone = rpc_flag(call, "clone");
     struct vi_id stream, to;
     struct backup_job *j;
-    char name[DAEMON_NAME], without[DAEMON_NAME];
+    const char *name = rpc_text(call, "guest"), *without = rpc_text(call, "without");
     if (!backup_param_id(call, "stream", false, &stream) ||
-        !backup_param_id(call, "to", !vi_id_is_zero(&stream), &to) ||
-        !rpc_copy_text(call, "without", without, sizeof without) ||
-        !rpc_copy_text(call, "guest", name, sizeof name))
+        !backup_param_id(call, "to", !vi_id_is_zero(&stream), &to))
         return;
 
     struct found_guest g;

@@ -213,13 +213,13 @@ static bool finds_original_by_name(const struct draft *t)
 
 void edits_do_rename(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME], first[HV_NAME_MAX] = "";
+    const char *name = rpc_text(call, "to");
+    char first[HV_NAME_MAX] = "";
     struct hv_description was;
     struct draft *t;
     struct meant m;
 
-    if (!rpc_copy_text(call, "to", name, sizeof name) ||
-        !(hv_name_ok(name) || rpc_refuse(call, VI_EINVAL, CFG_NO_NAME, name)) ||
+    if (!(hv_name_ok(name) || rpc_refuse(call, VI_EINVAL, CFG_NO_NAME, name)) ||
         !edits_find(d, call, JOB_RENAME, &m, &was) || !(t = draft_new(d, call)))
         return;
 

@@ -346,7 +346,7 @@ static void follow_vlans(struct daemon *d, struct kept_guest *g, const struct hv
 
     if (domain->vlans[0] || !g->watch.vlans_seen)
         g->watch.vlans_seen = now;
-    if (!memmem(g->is.description, g->is.len, "~vlans=", 7) && !domain->vlans[0])
+    if (!domain->vlans[0] && !guest_record_has_line(&g->is, GUEST_VLANS))
         return; /* as for most guests, which spares decoding them */
     if (!guest_described(&g->is, &desc) || !strcmp(guest_vlans(desc.options, had), domain->vlans))
         return;

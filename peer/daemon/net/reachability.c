@@ -174,13 +174,11 @@ static bool is_asked(const struct row *r, const char *want)
 
 void net_do_reachability(struct daemon *d, struct rpc_call *call)
 {
-    char want[NAME_CAP];
+    const char *want = rpc_text(call, "peer");
     struct walk at = {0};
     struct row r;
     uint32_t n = 0;
     vi_time now = daemon_now();
-    if (!rpc_copy_text(call, "peer", want, sizeof want))
-        return;
     while (next_row(d, &at, &r))
         n += is_asked(&r, want);
     if (want[0] && n == 0) {

@@ -1,6 +1,7 @@
 /* The control socket's methods for operations. */
 #include "peer/daemon/operations/internal.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
@@ -174,11 +175,12 @@ void operations_do_start(struct daemon *d, struct rpc_call *call)
 {
     const char *method = rpc_text(call, "method");
     bool disks = rpc_flag(call, "disks");
-    char id[DAEMON_NAME], host[VI_ID_TEXT] = "";
+    const char *id = rpc_text(call, "id");
+    char host[VI_ID_TEXT] = "";
     const struct operation_kind *kind;
     struct vi_reader params;
     struct running *r;
-    if (!rpc_copy_text(call, "id", id, sizeof id) || !read_params(call, &params))
+    if (!read_params(call, &params))
         return;
 
     if (!(kind = operation_kind_of(method))) {
@@ -202,7 +204,7 @@ void operations_do_start(struct daemon *d, struct rpc_call *call)
     }
 
     if (id[0])
-        memcpy(r->id, id, sizeof r->id);
+        snprintf(r->id, sizeof r->id, "%s", id);
     if (rpc_used_host(call))
         vi_id_format(rpc_used_host(call), host);
     operation_begin(&r->op, daemon_now(), kind, host, params.p, (size_t)(params.end - params.p));

@@ -21,7 +21,7 @@ static void mark_name(const char *owner, const char *name, char out[SNAP_NAME])
 static struct owner_request *read_request(struct daemon *d, struct rpc_call *call, bool named)
 {
     struct owner_request *q = owner_request_new(d, call);
-    char name[DAEMON_NAME] = "";
+    const char *name = named ? rpc_text(call, "snapshot") : "";
     if (!q)
         return NULL;
 
@@ -30,8 +30,6 @@ static struct owner_request *read_request(struct daemon *d, struct rpc_call *cal
         rpc_error(call, VI_EAUTH, "your grant allows no snapshots: ask the operator");
         return NULL;
     }
-    if (named && !rpc_copy_text(call, "snapshot", name, sizeof name))
-        return NULL;
     if (named && (!snap_name_ok(name) || strlen(name) > NAME_MOST)) {
         rpc_error(call, VI_EINVAL,
                   "a snapshot's name has up to %d letters, digits, `_`, `.` and `-`", NAME_MOST);

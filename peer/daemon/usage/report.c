@@ -423,11 +423,10 @@ int usage_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body
 
 static bool read_day(struct rpc_call *call, const char *key, uint32_t *day)
 {
-    char text[DAEMON_NAME];
+    const char *text = rpc_text(call, key);
 
-    return rpc_copy_text(call, key, text, sizeof text) &&
-           (!text[0] || usage_parse_day(text, day) ||
-            rpc_refuse(call, VI_EINVAL, "`%s` is not a date: use one like 2026-12-01", text));
+    return !text[0] || usage_parse_day(text, day) ||
+           rpc_refuse(call, VI_EINVAL, "`%s` is not a date: use one like 2026-12-01", text);
 }
 
 static bool read_grouping(struct rpc_call *call, enum grouping *by)
@@ -446,9 +445,7 @@ static bool read_grouping(struct rpc_call *call, enum grouping *by)
 /* An earlier environment of the same name may have been somebody else's. */
 static bool read_env(struct daemon *d, struct rpc_call *call, struct usage_question *q)
 {
-    char text[DAEMON_NAME];
-    if (!rpc_copy_text(call, "env", text, sizeof text))
-        return false;
+    const char *text = rpc_text(call, "env");
     if (!text[0] || !vi_id_parse(&q->env, text))
         return true;
 

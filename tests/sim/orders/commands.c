@@ -6,6 +6,7 @@
 
 #include "peer/client/cli/cli.h"
 #include "peer/daemon/guests/standalone.h"
+#include "peer/daemon/methods.h"
 #include "tests/sim/orders/orders.h"
 
 static void *run_command(void *line)
@@ -21,6 +22,7 @@ static void *run_command(void *line)
     int skipped = n > 2 && !strcmp(words[0], "--host") ? 2 : 0;
     const struct cli_context context = {.config_file = settings,
                                         .host = skipped ? words[1] : NULL,
+                                        .methods = methods,
                                         .stored_files = standalone_of_store};
     process_exit(cli_run(&context, n - skipped, words + skipped));
 }

@@ -66,9 +66,10 @@ static int add(const struct cli_client *c, int fd, const char *name)
     fflush(NULL);
     pid_t child = fork();
     if (child == 0)
-        _exit(freopen("/dev/null", "w", stdout)
-                  ? cli_run(&(struct cli_context){.socket = c->path}, 4, line)
-                  : CLI_FAILED);
+        _exit(
+            freopen("/dev/null", "w", stdout)
+                ? cli_run(&(struct cli_context){.socket = c->path, .methods = c->methods}, 4, line)
+                : CLI_FAILED);
 
     while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
         ;

@@ -238,17 +238,17 @@ unsigned cli_env_allow_option(const struct args *a, char out[ENVFILE_ALLOW])
 /* An environment without guests, for those that `xl create` makes. */
 static int create_empty(struct cli_client *c, const struct args *a, const char *allow)
 {
-    uint64_t shares = 100, priority = 50;
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "env.create");
     struct envfile f;
     int err;
-    if (!cli_number("`--shares`", a->shares, 1, 10000, &shares) ||
-        !cli_number("`--priority`", a->priority, 0, 100, &priority) || !cli_env_run_time(&f, a))
+    if (!cli_env_run_time(&f, a))
         return CLI_USAGE;
-    const struct cli_param *p =
-        CLI_PARAMS(P_NUMBER_IF(a->priority, "priority", priority), P_TEXT("name", a->arg[0]),
-                   P_NUMBER("shares", shares), P_RUN_TIME(&f), P_FLAG("strict", a->strict),
-                   P_TEXT("bridge", a->bridge), P_TEXT_IF(allow[0], "allow", allow));
-    err = cli_env_show(c, a, "env.create", p);
+    const struct cli_param *p = CLI_PARAMS(
+        cli_number_param(&n, "priority", "`--priority`", a->priority, 0), P_TEXT("name", a->arg[0]),
+        cli_number_param(&n, "shares", "`--shares`", a->shares ? a->shares : "100", 1),
+        P_RUN_TIME(&f), P_FLAG("strict", a->strict), P_TEXT("bridge", a->bridge),
+        P_TEXT_IF(allow[0], "allow", allow));
+    err = n.is_wrong ? CLI_USAGE : cli_env_show(c, a, "env.create", p);
     return err == CLI_EXISTS ? cli_env_again(c, a, NULL) : err;
 }
 

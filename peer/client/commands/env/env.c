@@ -261,12 +261,12 @@ static int do_detach(struct cli_client *c, struct args *a)
 
 static int do_limit(struct cli_client *c, struct args *a)
 {
-    uint64_t bandwidth = 0;
-    if (!cli_amount("a limit", a->arg[1], "MiB/s", 0, 100000, &bandwidth))
-        return CLI_USAGE;
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("bandwidth_mib_s", bandwidth));
-    return cli_env_show(c, a, "env.limit", p);
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "env.limit");
+    const struct param *p =
+        PARAMS(P_TEXT("name", a->arg[0]),
+               cli_number_param(&n, "bandwidth_mib_s", "a limit", a->arg[1], 0));
+
+    return n.is_wrong ? CLI_USAGE : cli_env_show(c, a, "env.limit", p);
 }
 
 static const struct cli_option show_options[] = {

@@ -18,8 +18,10 @@ static int do_resize(struct cli_client *c, struct args *a)
 {
     char surplus_id[CLI_TEXT_MAX] = "";
     msgpack_object job;
-    uint64_t guests = 0;
-    if (!cli_number("the number of guests", a->arg[1], 0, 64, &guests))
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "env.resize");
+    uint64_t guests = cli_number_param(&n, "guests", "the number of guests", a->arg[1], 0).number;
+
+    if (n.is_wrong)
         return CLI_USAGE;
 
     int err = resize(c, a, guests, surplus_id, &job);

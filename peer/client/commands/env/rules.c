@@ -28,15 +28,14 @@ static int show(struct cli_client *c, const struct args *a, const char *method,
 
 static int remove_rule(struct cli_client *c, const struct args *a)
 {
-    uint64_t number = 0;
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "env.rule.remove");
     if (a->n != 1)
         return cli_usage("`--remove` and a new rule are two steps: use `violin env rule %s "
                          "--remove %s` first",
                          a->arg[0], a->remove);
-    if (!cli_number("`--remove`", a->remove, 1, 32, &number))
-        return CLI_USAGE;
-    return show(c, a, "env.rule.remove",
-                CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("number", number)));
+    const struct param *p = PARAMS(P_TEXT("name", a->arg[0]),
+                                   cli_number_param(&n, "number", "`--remove`", a->remove, 1));
+    return n.is_wrong ? CLI_USAGE : show(c, a, "env.rule.remove", p);
 }
 
 static int add_rule(struct cli_client *c, const struct args *a)
@@ -71,14 +70,16 @@ static int do_rule(struct cli_client *c, struct args *a)
 
 static int do_priority(struct cli_client *c, struct args *a)
 {
-    uint64_t priority = 0, shares = 0;
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "env.priority");
+    const struct param *p = PARAMS(P_TEXT("name", a->arg[0]),
+                                   cli_number_param(&n, "priority", "a priority", a->arg[1], 0),
+                                   cli_number_param(&n, "shares", "`--shares`", a->shares, 1));
     struct envfile f;
     msgpack_object r;
     if (!a->arg[1] && !a->run_time && !a->shares)
         return cli_usage(
             "`violin env priority` needs a priority from 0 to 100, `--shares` or `--run-time`");
-    if (!cli_number("a priority", a->arg[1], 0, 100, &priority) ||
-        !cli_number("`--shares`", a->shares, 1, 10000, &shares) || !cli_env_run_time(&f, a))
+    if (n.is_wrong || !cli_env_run_time(&f, a))
         return CLI_USAGE;
 
     const struct cli_param *run_time = CLI_PARAMS(P_TEXT("name", a->arg[0]), P_RUN_TIME(&f));
@@ -88,9 +89,6 @@ static int do_priority(struct cli_client *c, struct args *a)
     if (err)
         return err;
 
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER_IF(a->arg[1], "priority", priority),
-                   P_NUMBER_IF(a->shares, "shares", shares));
     err = cli_order(c, a, "env.priority", p, &r);
     if (!err && !a->json)
         printf("%s has priority %.0f and %.0f shares\n", a->arg[0],

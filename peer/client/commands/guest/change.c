@@ -79,31 +79,28 @@ static bool read_delay(const char *text, uint64_t *seconds)
 
 int cli_guest_set(struct cli_client *c, struct args *a)
 {
-    uint64_t mib = 0, min_mib = 0, max_mib = 0, vcpus = 0, order = 0, delay_s = 0;
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "guest.set");
+    uint64_t delay_s = 0;
     bool says_start = a->autostart || a->start_order || a->start_delay;
     msgpack_object r;
     int err;
 
-    if (!cli_amount("`--memory`", a->memory, "MiB", GUEST_MIB_MIN, GUEST_MIB_MAX, &mib) ||
-        !cli_amount("`--max-memory`", a->max_memory, "MiB", GUEST_MIB_MIN, GUEST_MIB_MAX,
-                    &max_mib) ||
-        !cli_amount("`--min-memory`", a->min_memory, "MiB", 0, GUEST_MIB_MAX, &min_mib) ||
-        !cli_number("`--vcpus`", a->vcpus, 1, GUEST_VCPUS_MAX, &vcpus) ||
-        !cli_number("`--start-order`", a->start_order, 0, GUEST_ORDER_MAX, &order) ||
-        !read_delay(a->start_delay, &delay_s))
+    if (!read_delay(a->start_delay, &delay_s))
         return CLI_USAGE;
-    if (!mib && !max_mib && !vcpus && !a->on_crash && !a->min_memory && !says_start)
+    if (!a->memory && !a->max_memory && !a->vcpus && !a->on_crash && !a->min_memory && !says_start)
         return cli_usage("set what? Use `--memory`, `--min-memory`, `--max-memory`, `--vcpus`, "
                          "`--on-crash`, `--autostart`, `--start-order` or `--start-delay`");
 
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER_IF(mib, "memory_mib", mib),
-                   P_NUMBER_IF(max_mib, "max_mib", max_mib), P_NUMBER_IF(vcpus, "vcpus", vcpus),
-                   P_TEXT("on_crash", a->on_crash), P_NUMBER_IF(a->min_memory, "min_mib", min_mib),
-                   P_FLAG("force", a->force), P_TEXT("autostart", a->autostart),
-                   P_NUMBER_IF(a->start_order, "start_order", order),
-                   P_NUMBER_IF(a->start_delay, "start_delay_s", delay_s));
-    if ((err = cli_begin(c, "guest.set", p, &r)))
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT("guest", a->arg[0]),
+        cli_number_param(&n, "memory_mib", "`--memory`", a->memory, GUEST_MIB_MIN),
+        cli_number_param(&n, "max_mib", "`--max-memory`", a->max_memory, GUEST_MIB_MIN),
+        cli_number_param(&n, "vcpus", "`--vcpus`", a->vcpus, 1), P_TEXT("on_crash", a->on_crash),
+        cli_number_param(&n, "min_mib", "`--min-memory`", a->min_memory, 0),
+        P_FLAG("force", a->force), P_TEXT("autostart", a->autostart),
+        cli_number_param(&n, "start_order", "`--start-order`", a->start_order, 0),
+        P_NUMBER_IF(a->start_delay, "start_delay_s", delay_s));
+    if ((err = n.is_wrong ? CLI_USAGE : cli_begin(c, "guest.set", p, &r)))
         return err;
 
     cli_print_doubts(&r);

@@ -46,6 +46,7 @@ void cli_client_beside(struct cli_client *out, const struct cli_client *c, const
 {
     cli_client_init(out, c->path);
     out->host = c->host;
+    out->methods = c->methods;
     out->reconnects = c->reconnects;
     out->deadline = c->deadline;
     snprintf(out->other, sizeof out->other, "%s", other);

@@ -82,18 +82,13 @@ static void print_granted(const msgpack_object *r)
 
 static int do_grant(struct cli_client *c, struct args *a)
 {
-    uint64_t guests = 0, mib = 0, vcpus = 0, disk = 0, until = 0, snapshots = 0, running = 0;
+    struct cli_numbers n = CLI_NUMBERS_OF(c, "env.grant");
+    uint64_t until = 0;
     char keys[ENVFILE_KEYS + 1] = "", added[ENVFILE_KEYS + 1] = "", starting[ENVFILE_KEYS + 1] = "";
     char user_data[ENVFILE_USER_DATA + 1] = "", include[CLI_TEXT_MAX] = "";
     int rebuild = a->rebuild ? config_yes(a->rebuild) : 0;
     msgpack_object r;
-    if (!cli_number("`--max-guests`", a->guests, 0, 64, &guests) ||
-        !cli_amount("`--max-memory`", a->max_memory, "MiB", 0, UINT32_MAX, &mib) ||
-        !cli_number("`--max-vcpus`", a->vcpus, 0, 128, &vcpus) ||
-        !cli_number("`--max-running-vcpus`", a->running_vcpus, 0, UINT16_MAX, &running) ||
-        !cli_amount("`--max-disk`", a->max_disk, "MiB", 0, UINT32_MAX, &disk) ||
-        !cli_number("`--max-snapshots`", a->max_snapshots, 0, 16, &snapshots) ||
-        !read_end(a->deadline, &until))
+    if (!read_end(a->deadline, &until))
         return CLI_USAGE;
     if (rebuild < 0)
         return cli_usage("`%s` is not allowed for `--rebuild`: use `yes` or `no`", a->rebuild);
@@ -103,16 +98,19 @@ static int do_grant(struct cli_client *c, struct args *a)
 
     const struct cli_param *p = CLI_PARAMS(
         P_TEXT("name", a->arg[0]), P_TEXT("owner", a->owner), P_TEXT("ssh_keys", keys),
-        P_TEXT_IF(added[0], "added_keys", added), P_NUMBER_IF(a->guests, "max_guests", guests),
-        P_NUMBER_IF(a->max_memory, "max_mib", mib), P_NUMBER_IF(a->vcpus, "max_vcpus", vcpus),
-        P_NUMBER_IF(a->max_disk, "max_disk_mib", disk), P_NUMBER_IF(a->deadline, "until", until),
-        P_TEXT_IF(include[0], "include", include), P_NUMBER_IF(a->rebuild, "rebuild", rebuild > 0),
-        P_NUMBER_IF(a->max_snapshots, "max_snapshots", snapshots),
+        P_TEXT_IF(added[0], "added_keys", added),
+        cli_number_param(&n, "max_guests", "`--max-guests`", a->guests, 0),
+        cli_number_param(&n, "max_mib", "`--max-memory`", a->max_memory, 0),
+        cli_number_param(&n, "max_vcpus", "`--max-vcpus`", a->vcpus, 0),
+        cli_number_param(&n, "max_disk_mib", "`--max-disk`", a->max_disk, 0),
+        P_NUMBER_IF(a->deadline, "until", until), P_TEXT_IF(include[0], "include", include),
+        P_NUMBER_IF(a->rebuild, "rebuild", rebuild > 0),
+        cli_number_param(&n, "max_snapshots", "`--max-snapshots`", a->max_snapshots, 0),
         P_TEXT_IF(user_data[0], "user_data", user_data),
         P_TEXT_IF(starting[0], "start_keys", starting),
-        P_NUMBER_IF(a->running_vcpus, "max_running_vcpus", running),
+        cli_number_param(&n, "max_running_vcpus", "`--max-running-vcpus`", a->running_vcpus, 0),
         P_NUMBER_IF(a->keep_guests, "keep_guests", 1));
-    int err = cli_order(c, a, "env.grant", p, &r);
+    int err = n.is_wrong ? CLI_USAGE : cli_order(c, a, "env.grant", p, &r);
     if (err)
         return err;
 

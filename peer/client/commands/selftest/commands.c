@@ -46,7 +46,7 @@ static bool must_finish(const char **words)
 static _Noreturn void be_command(const struct selftest *t, const char *host, const char **words,
                                  int errors)
 {
-    const struct cli_context x = {.socket = t->c->path, .host = host};
+    const struct cli_context x = {.socket = t->c->path, .host = host, .methods = t->c->methods};
     char *argv[WORDS_MOST + 1] = {NULL};
     int argc = 0;
 

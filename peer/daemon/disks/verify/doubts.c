@@ -23,8 +23,7 @@ uint32_t doubts_finder(const struct vi_id *disk, const struct vi_id *standby_cop
 /* Most guests have none, and needn't be decoded. */
 static bool mentions_doubt(const struct kept_guest *g)
 {
-    return guest_is_kept(&g->is) &&
-           memmem(g->is.description, g->is.len, DOUBT_OPTION, strlen(DOUBT_OPTION));
+    return guest_is_kept(&g->is) && guest_record_has_line(&g->is, "~" DOUBT_OPTION);
 }
 
 /* The disk that an inherited doubt is about; otherwise NULL. */

@@ -20,9 +20,7 @@ static const char *const side_names[] = {[VERIFY_NEITHER] = "",
 
 static const struct disk_info *read_disk(struct daemon *d, struct rpc_call *call)
 {
-    char text[DAEMON_NAME];
-
-    return rpc_copy_text(call, "disk", text, sizeof text) ? disks_named(d, call, text) : NULL;
+    return disks_named(d, call, rpc_text(call, "disk"));
 }
 
 static bool read_side(struct rpc_call *call, struct verify_pass *p)

@@ -20,6 +20,7 @@
 #include "peer/base/wire.h"
 #include "peer/client/cli/cli.h"
 #include "peer/common/operation/operation.h"
+#include "peer/daemon/methods.h"
 #include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
@@ -279,7 +280,9 @@ static inline int run_at(const char *socket_path, const char *words)
     if (pid == 0) {
         dup2(fileno(o), 1);
         dup2(fileno(e), 2);
-        status = cli_run(&(struct cli_context){.config_file = "/dev/null", .socket = socket_path},
+        status = cli_run(&(struct cli_context){.config_file = "/dev/null",
+                                               .methods = methods,
+                                               .socket = socket_path},
                          argc, argv);
         fflush(stdout);
         _exit(status);

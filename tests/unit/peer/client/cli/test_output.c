@@ -103,8 +103,9 @@ static void on_terminal(const char *words, answer_fn *with, unsigned short colum
     if (pid == 0) {
         setenv("TERM", "xterm", 1);
         setenv("NO_COLOR", colour, 1);
-        _exit(
-            cli_run(&(struct cli_context){.config_file = "/dev/null", .socket = path}, argc, argv));
+        _exit(cli_run(
+            &(struct cli_context){.config_file = "/dev/null", .methods = methods, .socket = path},
+            argc, argv));
     }
     while ((n = read(fd, out + have, sizeof out - 1 - have)) > 0)
         have += (size_t)n;
