@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/index/lists.h"
+
 void gossip_health(struct gossip *g, int delta)
 {
     g->health = gossip_health_add(g->health, delta, g->cfg.health_max);
@@ -448,14 +450,6 @@ vi_time gossip_relay_deadline(const struct gossip *g)
     return t;
 }
 
-static int helper_of(const struct gossip_probe *p, const struct vi_id *from)
-{
-    for (unsigned k = 0; k < p->nhelpers; k++)
-        if (vi_id_equal(&p->helpers[k], from))
-            return (int)k;
-    return -1;
-}
-
 void gossip_on_ack(struct gossip *g, const struct vi_id *from, uint32_t seq)
 {
     struct gossip_probe *p = &g->probe;
@@ -463,7 +457,7 @@ void gossip_on_ack(struct gossip *g, const struct vi_id *from, uint32_t seq)
     if (p->on && seq == p->seq) {
         bool direct = vi_id_equal(from, &p->target);
 
-        if (!direct && helper_of(p, from) < 0)
+        if (!direct && vi_id_place(p->helpers, p->nhelpers, from) < 0)
             return;
         if (direct)
             gossip_rtt_add(&g->rtts, g->now - p->sent);
@@ -490,7 +484,7 @@ void gossip_on_nack(struct gossip *g, const struct vi_id *from, uint32_t seq)
 
     if (!p->on || seq != p->seq)
         return;
-    k = helper_of(p, from);
+    k = vi_id_place(p->helpers, p->nhelpers, from);
     if (k >= 0 && !p->nacked[k]) {
         p->nacked[k] = true;
         p->nacks++;

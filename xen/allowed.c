@@ -6,13 +6,11 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 
 bool allowed_has(const struct allowed_list *l, const char *value)
 {
-    for (unsigned i = 0; i < l->n; i++)
-        if (strcmp(l->at[i], value) == 0)
-            return true;
-    return false;
+    return vi_row_among(l->at, l->n, value);
 }
 
 bool allowed_bridge(const char patterns[][ALLOWED_TEXT], unsigned n, const char *bridge)

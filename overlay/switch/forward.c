@@ -4,6 +4,7 @@
 
 #include "overlay/switch/switch.h"
 #include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 
 #define MEGA 1048576.0
 /* When an address that was reported to the switch is reported again. It needs a moment to change
@@ -269,21 +270,13 @@ bool forward_needs_rates(const struct switch_env_table *t, const struct forward_
     return len >= 14 && (to_many(frame) || !(t->has_carrier || switch_table_find(t, frame)));
 }
 
-static int index_of(const struct switch_env_table *t, const struct vi_id *peer)
-{
-    for (unsigned i = 0; i < t->n_peers; i++)
-        if (vi_id_equal(&t->peers[i], peer))
-            return (int)i;
-    return -1;
-}
-
 struct forward_decision forward_from_peer(const struct switch_env_table *t,
                                           const struct vi_id *peer, bool again,
                                           const uint8_t *frame, size_t len)
 {
     struct forward_decision d = {.to = FORWARD_LOCAL, .why = FORWARD_OK};
     const struct switch_mac *dst, *src;
-    int from = index_of(t, peer);
+    int from = vi_id_place(t->peers, t->n_peers, peer);
     if (len < 14)
         return drop(FORWARD_SHORT);
     if (from < 0 || t->shut[from])

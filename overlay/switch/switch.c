@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 
 /* ---- effects ---- */
 
@@ -203,14 +204,6 @@ static void forget_stated(struct vswitch *s, struct senv *e, const struct vi_id 
     }
 }
 
-static bool in_list(const struct switch_event *ev, const struct vi_id *peer)
-{
-    for (unsigned i = 0; i < ev->n; i++)
-        if (vi_id_equal(&ev->peers[i], peer))
-            return true;
-    return false;
-}
-
 /* Tells new hosts what is here, and requests their statements, because they didn't know us when
  * they sent them. If there are many at once, as after a start, the tick requests the rest. */
 static void greet(struct vswitch *s, struct senv *e, vi_time now)
@@ -255,7 +248,8 @@ static void set_participants(struct vswitch *s, vi_time now, const struct switch
     for (unsigned i = 0; i < n; i++)
         e->others[i].until = VI_NEVER;
     for (unsigned k = 0; k < n_old && n < SWITCH_PEERS; k++)
-        if (old[k].until != VI_NEVER && old[k].until > now && !in_list(ev, &old[k].peer))
+        if (old[k].until != VI_NEVER && old[k].until > now &&
+            !vi_id_among(ev->peers, ev->n, &old[k].peer))
             e->others[n++] = old[k];
     if (n != n_old)
         switch_changed(s, e);

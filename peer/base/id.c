@@ -3,8 +3,10 @@
 
 #include <pthread.h>
 #include <sodium.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/err.h"
 
 bool vi_id_equal(const struct vi_id *a, const struct vi_id *b)
@@ -22,57 +24,29 @@ bool vi_id_is_zero(const struct vi_id *a)
     return vi_id_equal(a, &(struct vi_id){0});
 }
 
-static const char digits[] = "0123456789abcdef";
-
 char *vi_id_format(const struct vi_id *id, char out[VI_ID_TEXT])
 {
-    for (int i = 0; i < VI_ID_SIZE; i++) {
-        out[2 * i] = digits[id->b[i] >> 4];
-        out[2 * i + 1] = digits[id->b[i] & 15];
-    }
-    out[2 * VI_ID_SIZE] = 0;
-    return out;
+    return sodium_bin2hex(out, VI_ID_TEXT, id->b, VI_ID_SIZE);
 }
 
 char *vi_uuid_format(const struct vi_id *id, char out[VI_UUID_TEXT])
 {
-    char *p = out;
-    for (int i = 0; i < VI_ID_SIZE; i++) {
-        if (i == 4 || i == 6 || i == 8 || i == 10)
-            *p++ = '-';
-        *p++ = digits[id->b[i] >> 4];
-        *p++ = digits[id->b[i] & 15];
-    }
-    *p = 0;
-    return out;
-}
+    char hex[VI_ID_TEXT];
 
-static int nibble(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
+    vi_id_format(id, hex);
+    snprintf(out, VI_UUID_TEXT, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16,
+             hex + 20);
+    return out;
 }
 
 int vi_id_parse(struct vi_id *id, const char *text)
 {
+    size_t len = strnlen(text, 3 * VI_ID_SIZE), n;
     struct vi_id v;
-    for (int i = 0; i < VI_ID_SIZE; i++) {
-        int hi, lo;
-        if (*text == '-' && i > 0)
-            text++;
-        hi = nibble(text[0]);
-        lo = hi < 0 ? -1 : nibble(text[1]);
-        if (lo < 0)
-            return VI_EINVAL;
-        v.b[i] = (uint8_t)(hi << 4 | lo);
-        text += 2;
-    }
-    if (*text)
+
+    /* libsodium would also skip dashes at the ends. */
+    if (!len || text[len] || text[0] == '-' || text[len - 1] == '-' || strstr(text, "--") ||
+        sodium_hex2bin(v.b, sizeof v.b, text, len, "-", &n, NULL) || n != sizeof v.b)
         return VI_EINVAL;
     *id = v;
     return VI_OK;
@@ -81,8 +55,7 @@ int vi_id_parse(struct vi_id *id, const char *text)
 static void hash_part(crypto_generichash_state *st, const void *p, size_t len)
 {
     uint8_t n[8];
-    for (int i = 0; i < 8; i++)
-        n[i] = (uint8_t)((uint64_t)len >> (8 * i));
+    put_le(n, sizeof n, len);
     crypto_generichash_update(st, n, sizeof n);
     if (len)
         crypto_generichash_update(st, p, len);

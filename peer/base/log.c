@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/trace.h"
 
 static enum vi_level most_level = VI_LOG_INFO;
@@ -17,12 +18,11 @@ static void *sink_arg;
 bool vi_log_level(const char *word)
 {
     static const char *const words[] = {"error", "warn", "info", "debug"};
-    for (unsigned i = 0; i < ARRAY_SIZE(words); i++)
-        if (!strcmp(word, words[i])) {
-            most_level = (enum vi_level)i;
-            return true;
-        }
-    return false;
+    int level = vi_word_place(words, ARRAY_SIZE(words), word);
+
+    if (level >= 0)
+        most_level = (enum vi_level)level;
+    return level >= 0;
 }
 
 /* systemd names the device and inode of the journal's socket (systemd.exec(5), JOURNAL_STREAM), so

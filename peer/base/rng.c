@@ -4,6 +4,8 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 static void restart(struct vi_rng *r)
 {
     r->counter = 0;
@@ -13,8 +15,7 @@ static void restart(struct vi_rng *r)
 void vi_rng_seed(struct vi_rng *r, uint64_t seed)
 {
     memset(r, 0, sizeof *r);
-    for (int i = 0; i < 8; i++)
-        r->key[i] = (uint8_t)(seed >> (8 * i));
+    put_le(r->key, 8, seed);
     restart(r);
 }
 
@@ -31,9 +32,7 @@ void vi_rng_bytes(struct vi_rng *r, void *out, size_t len)
     while (len > 0) {
         size_t n = sizeof r->block - r->used;
         if (n == 0) {
-            for (size_t i = 0; i < sizeof nonce; i++)
-                nonce[i] = (uint8_t)(r->counter >> (8 * i));
-            r->counter++;
+            put_le(nonce, sizeof nonce, r->counter++);
             crypto_stream_chacha20(r->block, sizeof r->block, nonce, r->key);
             r->used = 0;
             continue;
@@ -50,11 +49,8 @@ void vi_rng_bytes(struct vi_rng *r, void *out, size_t len)
 uint64_t vi_rng_u64(struct vi_rng *r)
 {
     uint8_t b[8];
-    uint64_t v = 0;
     vi_rng_bytes(r, b, sizeof b);
-    for (int i = 0; i < 8; i++)
-        v |= (uint64_t)b[i] << (8 * i);
-    return v;
+    return get_le(b, sizeof b);
 }
 
 uint32_t vi_rng_below(struct vi_rng *r, uint32_t n)

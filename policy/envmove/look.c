@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 
 #define WORTHWHILE 1.25 /* times the CPU time that an environment gets here */
 /* A visitor gets next to nothing here, so any place would seem worthwhile. It goes on only for this
@@ -48,14 +49,6 @@ static void put_short_first(const struct envmoves *s, vi_time now, struct envmov
     memcpy(k->host, all, k->n_hosts * sizeof all[0]);
 }
 
-static bool has_host(const struct envmove_look *k, const struct vi_id *host)
-{
-    for (unsigned i = 0; i < k->n_hosts; i++)
-        if (vi_id_equal(&k->host[i], host))
-            return true;
-    return false;
-}
-
 /* A guest reaches a host before the news that this takes part. A large domain can't ask all. */
 static void add_unlikely(const struct envmoves *s, struct envmove_look *k)
 {
@@ -65,7 +58,7 @@ static void add_unlikely(const struct envmoves *s, struct envmove_look *k)
         return;
 
     for (unsigned i = 0; i < n; i++)
-        if (!has_host(k, &all[i])) {
+        if (!vi_id_among(k->host, k->n_hosts, &all[i])) {
             k->host[k->n_hosts++] = all[i];
             k->n_unlikely++;
         }

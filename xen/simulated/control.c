@@ -15,7 +15,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "xen/simulated/memory.h"
 #include "xen/start_rules.h"
@@ -505,10 +505,7 @@ static bool takes_guest(const char *command)
                                              "unpause", "fail-disks",   "weight",      "outside",
                                              "offer",   "block-attach", "block-detach"};
 
-    for (size_t i = 0; i < ARRAY_SIZE(with_guest); i++)
-        if (!strcmp(command, with_guest[i]))
-            return true;
-    return sim_xl_knows(command);
+    return vi_word_among(with_guest, command) || sim_xl_knows(command);
 }
 
 static void on_line(struct connection *c, char *line)

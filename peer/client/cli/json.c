@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "peer/client/cli/print.h"
 
@@ -40,7 +40,6 @@ void cli_json_text(const char *text)
 static bool time_name(const char *key, char *name, size_t cap)
 {
     static const char *const others[] = {"since", "until", "deadline", "not_before", "not_after"};
-    bool is = vi_text_ending(key, "_until");
     if (!strcmp(key, "at")) {
         snprintf(name, cap, "time");
         return true;
@@ -49,10 +48,8 @@ static bool time_name(const char *key, char *name, size_t cap)
         snprintf(name, cap, "%.*stime", (int)(strlen(key) - 2), key);
         return true;
     }
-    for (unsigned i = 0; i < ARRAY_SIZE(others); i++)
-        is |= !strcmp(key, others[i]);
     snprintf(name, cap, "%s_time", key);
-    return is;
+    return vi_text_ending(key, "_until") || vi_word_among(others, key);
 }
 
 /* "2026-12-21T17:49:17+01:00", in the local zone. False: it is no time. */

@@ -2,9 +2,7 @@
  * others are only read when a process starts. See config.h. */
 #include "peer/common/config/config.h"
 
-#include <string.h>
-
-#include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 
 static const char *const live[] = {
     "log-level", "cert-lifetime", "start-guests", "migration-bandwidth", "image-cache-size",
@@ -25,8 +23,5 @@ static const char *const live[] = {
 
 bool config_is_live(const char *name)
 {
-    for (unsigned i = 0; i < ARRAY_SIZE(live); i++)
-        if (!strcmp(live[i], name))
-            return true;
-    return false;
+    return vi_word_among(live, name);
 }

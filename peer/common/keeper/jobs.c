@@ -5,6 +5,7 @@
 #include "peer/base/array.h"
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 
 /* A row is the job that wants to begin, and a column the one that is under way.
  *
@@ -79,9 +80,8 @@ _Static_assert(ARRAY_SIZE(kinds) == JOB_KINDS, "every kind of job has its row");
 static bool share_a_disk(const struct guest_job *a, const struct guest_job *b)
 {
     for (unsigned i = 0; i < a->n_disks; i++)
-        for (unsigned k = 0; k < b->n_disks; k++)
-            if (vi_id_equal(&a->disks[i], &b->disks[k]))
-                return true;
+        if (vi_id_among(b->disks, b->n_disks, &a->disks[i]))
+            return true;
     return false;
 }
 

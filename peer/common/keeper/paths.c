@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/text.h"
 #include "peer/common/keeper/settings.h"
 
@@ -14,12 +15,9 @@
 uint32_t guest_path_tag(const void *bytes, size_t len)
 {
     struct vi_id hash;
-    uint32_t tag = 0;
 
     vi_id_hash(&hash, "violin path", bytes, len, "", 0);
-    for (size_t i = 0; i < sizeof tag; i++)
-        tag = tag << 8 | hash.b[i];
-    return tag | 1;
+    return get_be32(hash.b) | 1;
 }
 
 static const char *digits_in(const char *options)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/named.h"
 
@@ -214,10 +215,8 @@ static bool is_about(void *arg, struct daemon *d, const struct vi_id *id, const 
     const char *guest = strncmp(q->guest, "guest:", 6) ? q->guest : q->guest + 6;
     size_t n = strlen(name);
     const struct env *e = q->env[0] ? envs_by_name(d, q->env) : NULL;
-    for (unsigned i = 0; i < q->n_without; i++)
-        if (!strcmp(q->without[i], name))
-            return true;
-    return (!strncmp(guest, name, n) && guest[n] == '/') || (e && envs_has_host(e, id));
+    return vi_row_among(q->without, q->n_without, name) ||
+           (!strncmp(guest, name, n) && guest[n] == '/') || (e && envs_has_host(e, id));
 }
 
 /* ---- the answer ---- */

@@ -42,7 +42,6 @@ struct protection_survey {
     unsigned n_left_out; /* running guests that no choice covers; they follow the others */
 
     struct vi_id id;
-    unsigned room;
 };
 
 struct protection_surveys {

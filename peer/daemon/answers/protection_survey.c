@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 
 #define OTHERS_MOST 64   /* hosts that are asked beside those that take part */
 #define GUESTS_MOST 4096 /* so that the result fits; a host with further ones counts as silent */
@@ -50,15 +51,11 @@ static bool keep(struct protection_survey *s, const struct protection_guest *g)
                 memcpy(s->guest[i].is.name, g->is.name, sizeof g->is.name);
             return true;
         }
-    if (s->n_guests == s->room) {
-        unsigned room = s->room ? 2 * s->room : 16;
-        struct protection_guest *more =
-            room > GUESTS_MOST ? NULL : realloc(s->guest, room * sizeof *more);
-        if (!more)
-            return false;
-        s->guest = more;
-        s->room = room;
-    }
+
+    struct protection_guest *all = vi_grown(s->guest, s->n_guests, sizeof *all, GUESTS_MOST);
+    if (!all)
+        return false;
+    s->guest = all;
     s->guest[s->n_guests++] = *g;
     return true;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "xen/storage_id.h"
 #include "peer/daemon/host/witness.h"
 
@@ -127,9 +128,8 @@ static void rehearse(struct daemon *d, const struct vi_id *from,
 {
     struct protection_surveys *all = protection_surveys(d);
     char why[PROTECT_WHY] = "it has no guest of this environment";
-    for (unsigned i = 0; all && i < PROTECTION_REHEARSALS; i++)
-        if (vi_id_equal(&all->rehearsed[i], &q->id))
-            return;
+    if (all && vi_id_among(all->rehearsed, PROTECTION_REHEARSALS, &q->id))
+        return;
     if (!all)
         snprintf(refusal, PROTECT_WHY, "it is out of memory");
     else if (!vi_id_equal(from, &d->me.id) && !net_may_stop_envs(d, from))

@@ -10,6 +10,7 @@
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/internal.h"
 
@@ -72,10 +73,7 @@ static bool is_secret(const char *key)
 {
     static const char *const keys[] = {"user_data", "cmdline", "ssh_keys", "text",
                                        "card",      "ticket",  "stream",   "added_keys"};
-    for (unsigned i = 0; i < ARRAY_SIZE(keys); i++)
-        if (!strcmp(key, keys[i]))
-            return true;
-    return false;
+    return vi_word_among(keys, key);
 }
 
 /* A clone's backup goes without the disks that the pool clones. */
@@ -89,12 +87,9 @@ static bool zero_matters(const char *method, const char *key)
 {
     static const char *const setters[] = {"env.grant", "env.limit", "env.memory", "env.migration"};
 
-    for (unsigned i = 0; i < ARRAY_SIZE(setters); i++)
-        if (!strcmp(method, setters[i]))
-            return true;
-    return !strcmp(key, "allow") || !strcmp(key, "guests") || !strcmp(key, "min_mib") ||
-           !strcmp(key, "run_time_s") || !strcmp(key, "priority") || !strcmp(key, "start_order") ||
-           !strcmp(key, "start_delay_s");
+    return vi_word_among(setters, method) || !strcmp(key, "allow") || !strcmp(key, "guests") ||
+           !strcmp(key, "min_mib") || !strcmp(key, "run_time_s") || !strcmp(key, "priority") ||
+           !strcmp(key, "start_order") || !strcmp(key, "start_delay_s");
 }
 
 /* Returns the name of the parameter that has it, or "". */

@@ -9,6 +9,7 @@
 
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/daemon/envmove/internal.h"
 #include "peer/base/fail.h"
 #include "peer/daemon/federation/visitors.h"
@@ -649,9 +650,8 @@ static void add_host(struct round *r, const struct vi_id *host)
 {
     struct gossip_member m;
 
-    for (unsigned i = 0; i < r->n; i++)
-        if (vi_id_equal(&r->hosts[i], host))
-            return;
+    if (vi_id_among(r->hosts, r->n, host))
+        return;
     if (!gossip_member_find(r->d->gossip, host, &m) || m.self || !member_may_live(&m))
         return;
     if (r->n < HOSTS_MOST)

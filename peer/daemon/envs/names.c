@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "overlay/overlay.h"
+#include "peer/base/bytes.h"
 #include "peer/base/fail.h"
 #include "peer/common/keeper/settings.h"
 #include "peer/daemon/envs/named.h"
@@ -120,10 +121,7 @@ const struct env *envs_to_remove(struct daemon *d, const char *name)
 
 static uint32_t number_of(const struct env_definition *def)
 {
-    uint32_t n = 0;
-    for (unsigned i = 4; i > 0; i--)
-        n = n << 8 | def->nonce.b[VI_ID_SIZE - i];
-    return n;
+    return get_be32(def->nonce.b + VI_ID_SIZE - 4);
 }
 
 static void set_number(struct env_definition *def, uint32_t n)

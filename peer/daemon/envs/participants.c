@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/daemon/envs/lookup.h"
 #include "policy/survive/survive.h"
 
@@ -156,10 +157,7 @@ void envs_load_lists(struct daemon *d)
 
 bool envs_has_host(const struct env *e, const struct vi_id *host)
 {
-    for (unsigned i = 0; i < e->n_participants; i++)
-        if (vi_id_equal(&e->participants[i], host))
-            return true;
-    return false;
+    return vi_id_among(e->participants, e->n_participants, host);
 }
 
 static bool has_use_for(const struct env *e)

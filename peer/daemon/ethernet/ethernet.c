@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/core/rpc_fields.h"
@@ -213,8 +214,7 @@ static void keep_transfer(struct daemon *d, const struct switch_effect *fx)
     drop = drop < have ? drop : have;
     have -= drop;
     memmove(b, b + drop, have);
-    b[have] = (uint8_t)(fx->len >> 8);
-    b[have + 1] = (uint8_t)fx->len;
+    put_be(b + have, 2, fx->len);
     memcpy(b + have + 2, fx->data, fx->len);
     daemon_store_put(d, STORE_TRANSFERS, &fx->peer, b, have + 2 + fx->len);
 }

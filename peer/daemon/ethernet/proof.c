@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/fail.h"
 
 #define EVERYBODY     0
@@ -35,10 +36,7 @@ static struct vi_id lan_id(const struct env *e)
 
 static uint64_t short_id(const struct vi_id *host)
 {
-    uint64_t n = 0;
-    for (unsigned i = 0; i < sizeof n; i++)
-        n = n << 8 | host->b[i];
-    return n | 1;
+    return get_be(host->b, 8) | 1;
 }
 
 static void ask_for_proof(struct declared *b, const struct env *e, uint64_t whom, vi_time now)

@@ -71,7 +71,7 @@ struct federation_gone {
 struct federation {
     struct federation_domain domain[FEDERATION_DOMAINS];
     struct federation_host *hosts;
-    unsigned n_hosts, hosts_cap;
+    unsigned n_hosts;
     struct federation_gone gone[FEDERATION_GONE];
     unsigned n_gone;
     struct foreign_right right[FEDERATION_RIGHTS];

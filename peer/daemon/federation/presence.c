@@ -3,10 +3,10 @@
  * under way, other hosts would cut it off. */
 #include "peer/daemon/federation/internal.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
+#include "peer/base/index/lists.h"
 #include "peer/daemon/federation/abroad.h"
 
 static bool page_names(const struct presence_page *p, const uint8_t tag[ENV_TAG_SIZE])
@@ -178,14 +178,10 @@ static struct federation_host *add_host(struct daemon *d, const struct vi_id *pe
                 h = &f->hosts[i];
         forget_pages(d, h);
     } else {
-        if (f->n_hosts == f->hosts_cap) {
-            unsigned cap = f->hosts_cap + 16;
-            struct federation_host *p = realloc(f->hosts, cap * sizeof *p);
-            if (!p)
-                return NULL;
-            f->hosts = p;
-            f->hosts_cap = cap;
-        }
+        struct federation_host *all = vi_grown(f->hosts, f->n_hosts, sizeof *all, FEDERATION_HOSTS);
+        if (!all)
+            return NULL;
+        f->hosts = all;
         h = &f->hosts[f->n_hosts++];
     }
     *h = (struct federation_host){.id = *peer, .absent = true};

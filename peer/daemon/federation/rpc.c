@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
@@ -252,14 +253,6 @@ static int end_replicas(struct daemon *d, struct env *e, const char *domain, boo
     return stays_allowed ? 0 : envs_set_receiver(d, e, domain, RECEIVER_NOTHING, why, cap);
 }
 
-static bool is_listed(const struct allowed_domains *all, const char *domain)
-{
-    for (unsigned i = 0; i < all->n; i++)
-        if (!strcmp(all->name[i], domain))
-            return true;
-    return false;
-}
-
 bool federation_param_allow(struct daemon *d, struct rpc_call *call, struct allowed_domains *out)
 {
     char text[sizeof out->name], *rest = NULL;
@@ -273,7 +266,7 @@ bool federation_param_allow(struct daemon *d, struct rpc_call *call, struct allo
             return rpc_refuse(
                 call, VI_EINVAL,
                 "`%.64s` is not the name of another domain: `violin domains` shows them", w);
-        if (is_listed(out, w))
+        if (vi_row_among(out->name, out->n, w))
             continue;
         if (out->n == ENV_ALLOWED)
             return rpc_refuse(call, VI_EINVAL,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/gains/words.h"
 
@@ -63,13 +64,8 @@ static const struct gather_kind collecting = {.method = CALL_GAIN,
 
 static void add_host(struct collection *f, const struct vi_id *id)
 {
-    if (f->n == VIEWS_MOST || vi_id_equal(id, &f->d->me.id) || !net_is_alive(f->d, id))
-        return;
-
-    for (unsigned i = 0; i < f->n; i++)
-        if (vi_id_equal(&f->host[i], id))
-            return;
-    f->host[f->n++] = *id;
+    if (!vi_id_equal(id, &f->d->me.id) && net_is_alive(f->d, id))
+        (void)vi_id_add(f->host, &f->n, VIEWS_MOST, id);
 }
 
 /* Any member may have been the representative. In a large domain, the likely ones come first. */

@@ -14,6 +14,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/daemon/handover/handover.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/apart/apart.h"
@@ -376,12 +377,8 @@ static void pause_guests(struct daemon *d)
 
 static void add_peer(struct whose_round *r, const struct gossip_member *m)
 {
-    if (r->n_peers == POLICY_PEERS || m->self || !member_may_live(m))
-        return;
-    for (unsigned i = 0; i < r->n_peers; i++)
-        if (vi_id_equal(&r->peer[i], &m->id))
-            return;
-    r->peer[r->n_peers++] = m->id;
+    if (!m->self && member_may_live(m))
+        (void)vi_id_add(r->peer, &r->n_peers, POLICY_PEERS, &m->id);
 }
 
 /* Not all hosts of a large domain can be asked. A guest can only run on one that takes part in its

@@ -1,8 +1,7 @@
 /* Says which guests migrate only when an operator names their destination. */
 #include "peer/daemon/host/internal.h"
 
-#include <string.h>
-
+#include "peer/base/index/lists.h"
 #include "peer/common/keeper/standalone.h"
 
 /* Each `why` fits into POLICY_WHY and HOSTVIEW_WHY. */
@@ -15,20 +14,12 @@ static const struct host_pin released = {"it is released, and its file names thi
 static const struct host_pin differing = {"a disk of it differs from its standby copy",
                                           "repair that with `violin disk verify DISK --repair`"};
 
-static bool is_configured(const struct daemon *d, const char *name)
-{
-    for (unsigned i = 0; i < d->cfg.n_pinned; i++)
-        if (!strcmp(d->cfg.pinned[i], name))
-            return true;
-    return false;
-}
-
 const struct host_pin *host_pinned(const struct daemon *d, const struct vi_id *guest,
                                    const char *name)
 {
     const struct kept_guest *g = keeper_find(d->keeper, guest);
 
-    if (is_configured(d, name))
+    if (vi_row_among(d->cfg.pinned, d->cfg.n_pinned, name))
         return &configured;
     if (g && guest_is_released(&g->is))
         return &released;

@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
@@ -17,11 +18,6 @@ static void put_u32(uint8_t *p, uint32_t v)
 {
     for (unsigned i = 0; i < 4; i++)
         p[i] = (uint8_t)(v >> (8 * i));
-}
-
-static uint32_t get_u32(const uint8_t *p)
-{
-    return (uint32_t)p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
 }
 
 /* ---- hashes and names ---- */
@@ -97,7 +93,7 @@ void image_manifest_begin(uint8_t *out, uint64_t size)
 
 static uint64_t size_of(const uint8_t *manifest)
 {
-    return get_u32(manifest + 8) | (uint64_t)get_u32(manifest + 12) << 32;
+    return get_le(manifest + 8, 8);
 }
 
 uint8_t *image_manifest_chunk(uint8_t *manifest, uint32_t chunk)
@@ -281,8 +277,8 @@ enum image_items_step image_items_feed(struct image_items *s, const uint8_t **da
         *len -= take;
         if (s->head_len < IMAGE_ITEM_HEAD)
             return IMAGE_ITEMS_MORE;
-        s->what = get_u32(s->head);
-        s->len = get_u32(s->head + 4);
+        s->what = get_le32(s->head);
+        s->len = get_le32(s->head + 4);
         return expected(s) ? IMAGE_ITEMS_HEAD : broken(s, len);
     }
     *n = s->len - s->got < *len ? s->len - s->got : *len;

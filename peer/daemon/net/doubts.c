@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/index/lists.h"
+
 struct doubts {
     unsigned most, n;
     struct doubted *of[];
@@ -103,11 +105,8 @@ static struct doubt *begin_doubt(struct doubts *s, const struct gossip_effect *f
 
 static void confirm(struct doubt *b, const struct vi_id *by)
 {
-    for (unsigned i = 0; i < b->n_confirmers; i++)
-        if (vi_id_equal(&b->confirmers[i], by))
-            return;
-    if (b->n_confirmers < DOUBT_CONFIRMERS && !vi_id_equal(&b->why.accuser, by))
-        b->confirmers[b->n_confirmers++] = *by;
+    if (!vi_id_equal(&b->why.accuser, by))
+        (void)vi_id_add(b->confirmers, &b->n_confirmers, DOUBT_CONFIRMERS, by);
 }
 
 static void end_doubt(struct doubt *b, enum doubt_end how, const struct gossip_effect *fx,

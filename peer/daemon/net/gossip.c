@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "gossip/member_meta.h"
+#include "peer/base/bytes.h"
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/base/version.h"
@@ -24,8 +25,7 @@ void net_gossip_encode_addr(struct gossip_addr *out, const struct mesh_addr *a)
         return;
     out->len = (uint8_t)(3 + n);
     out->b[0] = a->family;
-    out->b[1] = (uint8_t)(a->port >> 8);
-    out->b[2] = (uint8_t)a->port;
+    put_be(out->b + 1, 2, a->port);
     memcpy(out->b + 3, a->ip, n);
 }
 

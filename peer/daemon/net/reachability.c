@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/daemon/core/rpc_fields.h"
 
 #define EVERY      (5 * VI_SEC)
@@ -26,11 +27,7 @@ bool net_reach_may_relay(void *arg, const struct vi_id *from, const struct vi_id
 
 void net_reach_seed(struct daemon *d, const struct vi_id *seed)
 {
-    for (unsigned i = 0; i < d->net->n_relays; i++)
-        if (vi_id_equal(&d->net->relays[i], seed))
-            return;
-    if (d->net->n_relays < MESH_RELAYS)
-        d->net->relays[d->net->n_relays++] = *seed;
+    (void)vi_id_add(d->net->relays, &d->net->n_relays, MESH_RELAYS, seed);
 }
 
 /* Seeds make good relays because everybody can reach them. A host behind a NAT keeps its sessions

@@ -19,6 +19,7 @@
 #include "peer/base/array.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/operations/internal.h"
 
@@ -124,14 +125,7 @@ static void release(struct operations *all, unsigned i)
 /* Returns whether the host is new. */
 static bool add_host(struct leftovers *is, const struct vi_id *host)
 {
-    for (unsigned i = 0; i < is->n_hosts; i++)
-        if (vi_id_equal(&is->host[i], host))
-            return false;
-    if (is->n_hosts == HOSTS_MOST)
-        return false;
-
-    is->host[is->n_hosts++] = *host;
-    return true;
+    return vi_id_add(is->host, &is->n_hosts, HOSTS_MOST, host);
 }
 
 void selftests_load(struct daemon *d)

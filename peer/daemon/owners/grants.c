@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "peer/base/text.h"
 #include "peer/daemon/envs/named.h"
@@ -218,11 +219,6 @@ static bool read_user_data(struct granting *g)
 
 /* ---- giving and withdrawing ---- */
 
-static uint32_t larger(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
-
 /* With an explicit number, a grant can be changed while a host is away. */
 static void name_missing(struct granting *g, const struct env *e, const struct roster *r)
 {
@@ -269,10 +265,10 @@ static void compare(struct granting *g, const struct env *e, const struct roster
             continue;
 
         int number = grant_node_number(e->def.name, guest->name);
-        highest = larger(highest, number > 0 ? (unsigned)number : 0);
-        size.memory_mib = larger(size.memory_mib, guest->max_mib);
-        size.vcpus = larger(size.vcpus, larger(guest->vcpus, guest->max_vcpus));
-        size.disk_mib = larger(size.disk_mib, guest->max_disk_mib);
+        highest = MAX(highest, number > 0 ? (unsigned)number : 0);
+        size.memory_mib = MAX(size.memory_mib, guest->max_mib);
+        size.vcpus = MAX(size.vcpus, MAX(guest->vcpus, guest->max_vcpus));
+        size.disk_mib = MAX(size.disk_mib, guest->max_disk_mib);
     }
     name_missing(g, e, r);
     name_unknown(g, e, r);

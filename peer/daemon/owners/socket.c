@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/core/rpc_takes.h"
@@ -153,10 +153,7 @@ static bool is_for_start_keys(const char *method)
                                           "queue",    "explain",        "env.start",
                                           "env.stop", "guest.start",    "guest.stop"};
 
-    for (unsigned i = 0; i < ARRAY_SIZE(methods); i++)
-        if (!strcmp(method, methods[i]))
-            return true;
-    return false;
+    return vi_word_among(methods, method);
 }
 
 static bool allows(struct daemon *d, struct rpc_call *call, const struct rpc_entry *m)

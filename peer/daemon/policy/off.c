@@ -14,6 +14,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/federation/visitors.h"
@@ -164,14 +165,6 @@ static void offer(struct daemon *d, struct errand *e)
         give_up(d, e, err, why);
 }
 
-static bool has_failed(const struct errand *e, const struct vi_id *host)
-{
-    for (unsigned i = 0; i < e->n_failed; i++)
-        if (vi_id_equal(&e->failed[i], host))
-            return true;
-    return false;
-}
-
 static bool is_ruled_out(struct daemon *d, const struct kept_guest *g, const struct vi_id *host,
                          char rule[POLICY_RULE_TEXT])
 {
@@ -222,7 +215,7 @@ static void on_hosts(struct places_hosts *v)
     uint64_t needs_kb = g && e->kind == ERRAND_START ? size_of(g).kb : 0;
     for (const struct places_host *h = v->view; g && h < v->view + v->n; h++)
         if (h->known && !h->host.draining && h->host.free_kb >= needs_kb &&
-            !vi_id_equal(&h->id, &d->me.id) && !has_failed(e, &h->id) &&
+            !vi_id_equal(&h->id, &d->me.id) && !vi_id_among(e->failed, e->n_failed, &h->id) &&
             !is_ruled_out(d, g, &h->id, rule) && (!best || is_better(d, g, h, best)))
             best = h;
 
@@ -312,7 +305,7 @@ static const struct provision_host *better_host(const struct provision_loads *l,
     for (const struct provision_host *h = l->host; h < l->host + l->n; h++)
         if (vi_id_equal(&h->id, &l->d->me.id))
             here = h;
-        else if (h->is.free_kb >= size.kb && !has_failed(e, &h->id) &&
+        else if (h->is.free_kb >= size.kb && !vi_id_among(e->failed, e->n_failed, &h->id) &&
                  !is_ruled_out(l->d, g, &h->id, rule) && !has_only_replica(l->d, g, &h->id) &&
                  (!best || place_is_better(&size, &h->is, &best->is)))
             best = h;

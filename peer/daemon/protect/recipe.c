@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/codec.h"
 #include "peer/common/link/wire.h"
 #include "xen/disks/store/record.h"
@@ -59,12 +60,9 @@ int recipe_decode(struct recipe *r, const uint8_t *data, size_t len)
 uint64_t recipe_hash(const uint8_t *data, size_t len)
 {
     struct vi_id all;
-    uint64_t hash = 0;
 
     vi_id_hash(&all, "violin recipe", data, len, "", 0);
-    for (unsigned i = 0; i < sizeof hash; i++)
-        hash = hash << 8 | all.b[i];
-    return hash | 1;
+    return get_be(all.b, 8) | 1;
 }
 
 /* ---- comparing ---- */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/bytes.h"
 #include "peer/base/fail.h"
 #include "peer/daemon/provision/seed.h"
 
@@ -150,8 +151,7 @@ static void add(struct text *t, const char *s)
 uint32_t provision_address(const struct provision_spec *s, unsigned number)
 {
     uint32_t host = number ? FIRST_HOST + number : HEAD_HOST;
-    uint32_t net = (uint32_t)s->net4[0] << 24 | (uint32_t)s->net4[1] << 16 |
-                   (uint32_t)s->net4[2] << 8 | s->net4[3];
+    uint32_t net = get_be32(s->net4);
     return number == SINGLE ? net : (net & (UINT32_MAX << (32 - s->prefix))) + host;
 }
 

@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 
 /* Near the end of a migration, neither host takes calls for the guest. */
@@ -31,14 +31,6 @@ static const char *const of_work[] = {"handover.show", "disk.making", "disk.canc
 
 /* ---- what a request is about ---- */
 
-static bool is_among(const char *method, const char *const *list, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (!strcmp(method, list[i]))
-            return true;
-    return false;
-}
-
 /* Returns the parameters. For `operation.start` both are those of its order. */
 static struct vi_reader order_of(const struct rpc_request *q, char method[REMOTE_METHOD])
 {
@@ -58,8 +50,8 @@ static struct vi_reader order_of(const struct rpc_request *q, char method[REMOTE
 
 static void find_subject(struct rpc_course *c, const char *method, struct vi_reader params)
 {
-    c->is_disk = is_among(method, of_disks, ARRAY_SIZE(of_disks));
-    if (c->is_disk || is_among(method, of_guests, ARRAY_SIZE(of_guests)))
+    c->is_disk = vi_word_among(of_disks, method);
+    if (c->is_disk || vi_word_among(of_guests, method))
         vi_field_text(params, c->is_disk ? "disk" : "guest", c->subject, sizeof c->subject);
 }
 
@@ -317,7 +309,7 @@ bool remote_follow(struct daemon *d, struct rpc_request *q)
         find_subject(c, method, params);
 
     bool has_subject = c->subject[0] && strcspn(c->subject, "@") < ROSTER_NAME;
-    bool asks_for_led_work = is_among(method, of_work, ARRAY_SIZE(of_work)) && !c->is_led &&
+    bool asks_for_led_work = vi_word_among(of_work, method) && !c->is_led &&
                              q->failure.code == VI_ENOTFOUND && rpc_request_is_free(q) &&
                              rpc_request_latest_route(q).forward;
     bool follows = has_subject && may_be_elsewhere(q) && !stays_with_its_disk(d, method, params);

@@ -3,11 +3,12 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 size_t frames_wrap(uint8_t *data, size_t len)
 {
     memmove(data + FRAMES_HEAD, data, len);
-    data[0] = (uint8_t)(len >> 8);
-    data[1] = (uint8_t)len;
+    put_be(data, FRAMES_HEAD, len);
     return FRAMES_HEAD + len;
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/common/keeper/settings.h"
 #include "peer/daemon/envs/tenants.h"
 #include "peer/daemon/ethernet/ethernet.h"
@@ -296,11 +297,7 @@ struct hosting {
 
 static void add_hosting(struct hosting *h, const struct vi_id *host)
 {
-    for (unsigned i = 0; i < h->n; i++)
-        if (vi_id_equal(&h->host[i], host))
-            return;
-    if (h->n < ENV_PARTICIPANTS)
-        h->host[h->n++] = *host;
+    (void)vi_id_add(h->host, &h->n, ENV_PARTICIPANTS, host);
 }
 
 static void add_absent(void *arg, const struct absent_host *absent, const struct env *e)

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "peer/base/index/lists.h"
+
 static void add(struct likenesses *all, const char *name, const struct vi_id *with)
 {
     vi_id_hash(&all->of[all->n++], "violin likeness", with->b, VI_ID_SIZE, name, strlen(name));
@@ -25,8 +27,5 @@ struct likenesses likenesses_of(struct daemon *d, const struct found_guest *g)
 
 bool likenesses_have(const struct likenesses *all, const struct vi_id *one)
 {
-    for (unsigned i = 0; i < all->n; i++)
-        if (vi_id_equal(&all->of[i], one))
-            return true;
-    return false;
+    return vi_id_among(all->of, all->n, one);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/daemon/envs/lookup.h"
@@ -241,7 +242,7 @@ static uint32_t mark_of(const struct vi_id *env, const char *domain)
     struct vi_id id;
 
     vi_id_hash(&id, "violin receiving domain", env->b, VI_ID_SIZE, domain, strlen(domain));
-    return (uint32_t)id.b[0] << 24 | (uint32_t)id.b[1] << 16 | (uint32_t)id.b[2] << 8 | id.b[3];
+    return get_be32(id.b);
 }
 
 void source_note_receiver(struct daemon *d, const struct vi_id *receiver,

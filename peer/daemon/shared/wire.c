@@ -3,15 +3,14 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 static uint64_t hash_of(const char *target)
 {
     struct vi_id all;
-    uint64_t hash = 0;
 
     vi_id_hash(&all, "violin shared target", target, strlen(target), "", 0);
-    for (unsigned i = 0; i < sizeof hash; i++)
-        hash = hash << 8 | all.b[i];
-    return hash;
+    return get_be(all.b, 8);
 }
 
 void shared_disks_of(struct shared_disks *out, const struct vi_id *guest,

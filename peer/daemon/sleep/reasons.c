@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 #include "peer/daemon/protect/protect.h"
 
 bool sleep_is_on(const struct daemon *d)
@@ -22,9 +23,8 @@ static const char *by_operator(struct daemon *d)
     if (!sleep_is_on(d))
         return strcmp(d->cfg.sleep, "off") != 0 ? "`placement` is not `pack`" : "`sleep` is off";
 
-    for (unsigned i = 0; i < d->cfg.n_sleep_exempt; i++)
-        if (!strcmp(d->cfg.sleep_exempt[i], d->me.name))
-            return "`sleep-exempt` names it";
+    if (vi_row_among(d->cfg.sleep_exempt, d->cfg.n_sleep_exempt, d->me.name))
+        return "`sleep-exempt` names it";
     if (!strcmp(d->cfg.hypervisor, "none"))
         return "it is only there to be a witness";
     if (!sleep_is_automatic(d))

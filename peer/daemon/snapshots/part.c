@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/protect/protect.h"
@@ -112,11 +113,7 @@ static bool pin_guests(struct part *p)
 
 static void add_guest(struct part *p, const struct vi_id *guest)
 {
-    for (unsigned i = 0; i < p->n; i++)
-        if (vi_id_equal(&p->guests[i], guest))
-            return;
-    if (p->n < ARRAY_SIZE(p->guests))
-        p->guests[p->n++] = *guest;
+    (void)vi_id_add(p->guests, &p->n, ARRAY_SIZE(p->guests), guest);
 }
 
 /* Gives the guest's name and its writable disks. */

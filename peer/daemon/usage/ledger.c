@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/visitors.h"
@@ -101,8 +102,7 @@ static struct pending *pending_of(struct usage *u, const struct usage_row *accou
             return p;
     }
 
-    struct pending *all =
-        u->n < PENDING_MOST ? realloc(u->pending, (u->n + 1) * sizeof *all) : NULL;
+    struct pending *all = vi_grown(u->pending, u->n, sizeof *all, PENDING_MOST);
     if (!all)
         return NULL;
     u->pending = all;

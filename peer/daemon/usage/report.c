@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 
 #define LINES_MOST   16384
@@ -90,7 +91,7 @@ static void add_row(struct report *r, const struct usage_row *row, const char *d
         return;
     }
 
-    if (r->n_lines == LINES_MOST || !(all = realloc(r->line, (r->n_lines + 1) * sizeof *all))) {
+    if (!(all = vi_grown(r->line, r->n_lines, sizeof *all, LINES_MOST))) {
         r->overflows = true;
         return;
     }
@@ -113,8 +114,7 @@ static void take_copy(struct report *r, struct source *s, const struct usage_row
             return;
         }
 
-    struct usage_row *all =
-        r->n_copies < LINES_MOST ? realloc(r->copy, (r->n_copies + 1) * sizeof *all) : NULL;
+    struct usage_row *all = vi_grown(r->copy, r->n_copies, sizeof *all, LINES_MOST);
     r->overflows |= !all;
     if (!all)
         return;

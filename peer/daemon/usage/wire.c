@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/text.h"
 #include "peer/daemon/net/net.h"
 
@@ -103,18 +104,13 @@ struct vi_id usage_key(const struct usage_row *r, uint32_t day)
     if (r->guest[0])
         mix_into(&key, GUEST_AT, &r->env, r->guest);
 
-    for (unsigned i = VI_ID_SIZE; i-- > DAY_AT; day >>= 8)
-        key.b[i] = (uint8_t)day;
+    put_be(key.b + DAY_AT, 4, day);
     return key;
 }
 
 uint32_t usage_day_of(const struct vi_id *key)
 {
-    uint32_t day = 0;
-
-    for (unsigned i = DAY_AT; i < VI_ID_SIZE; i++)
-        day = day << 8 | key->b[i];
-    return day;
+    return get_be32(key->b + DAY_AT);
 }
 
 bool usage_parse_day(const char *text, uint32_t *day)

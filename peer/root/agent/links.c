@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 
 #define SEQ        1
 #define DUMP_TRIES 10
@@ -81,16 +82,14 @@ static int on_link(const struct nlmsghdr *h, void *arg)
     const struct ifinfomsg *i = mnl_nlmsg_get_payload(h);
     if (h->nlmsg_type != RTM_NEWLINK || mnl_nlmsg_get_payload_len(h) < sizeof *i)
         return MNL_CB_OK;
-    if (l->n == l->room) {
-        unsigned room = l->room ? l->room * 2 : 64;
-        struct agent_link *more = realloc(l->link, room * sizeof *more);
-        if (!more) {
-            errno = ENOMEM;
-            return MNL_CB_ERROR;
-        }
-        l->link = more;
-        l->room = room;
+
+    struct agent_link *all = vi_grown(l->link, l->n, sizeof *all, UINT32_MAX);
+    if (!all) {
+        errno = ENOMEM;
+        return MNL_CB_ERROR;
     }
+
+    l->link = all;
     l->link[l->n] = (struct agent_link){.index = i->ifi_index, .up = i->ifi_flags & IFF_UP};
     (void)mnl_attr_parse(h, sizeof *i, on_attribute, &l->link[l->n]);
     l->n++;

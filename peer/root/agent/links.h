@@ -24,7 +24,7 @@ struct agent_link {
 };
 
 struct agent_links {
-    unsigned n, room;
+    unsigned n;
     struct agent_link *link;
 };
 

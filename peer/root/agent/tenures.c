@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/index/lists.h"
 #include "peer/common/link/request.h"
 #include "peer/common/link/wire.h"
 #include "xen/storage_id.h"
@@ -208,21 +209,15 @@ void tenures_enforce(struct tenures *t)
         (void)save(t);
 }
 
-static bool is_sharing(const struct tenures *t, const struct vi_id *guest)
-{
-    for (unsigned i = 0; i < t->n_sharing; i++)
-        if (vi_id_equal(&t->sharing[i], guest))
-            return true;
-    return false;
-}
-
 static void extend(struct tenures *t, const struct fence_tenure *to)
 {
     struct tenure *e = find(t, &to->guest);
     if (!e) {
         /* If it comes too late already, that is no reason for a reset. */
         t->of[t->n++] =
-            (struct tenure){.times = *to, .stopped = true, .shared = is_sharing(t, &to->guest)};
+            (struct tenure){.times = *to,
+                            .stopped = true,
+                            .shared = vi_id_among(t->sharing, t->n_sharing, &to->guest)};
     } else if (e->kind != TENURE_ORPHAN) {
         e->kind = TENURE_LISTED;
         if (e->times.until < to->until)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/bytes.h"
 #include "peer/base/file.h"
 #include "xen/disks/image/convert.h"
 #include "xen/disks/disk.h"
@@ -15,26 +16,18 @@ enum { VERSION_AT = 4, BACKING_AT = 8, SIZE_AT = 24, CRYPT_AT = 32, INCOMPATIBLE
 
 _Static_assert(CLOUD_IMAGE_HEAD == HOME_FORMAT_HEAD, "one read serves both");
 
-uint64_t cloud_image_number(const uint8_t *bytes, unsigned n)
-{
-    uint64_t value = 0;
-    for (unsigned i = 0; i < n; i++)
-        value = value << 8 | bytes[i];
-    return value;
-}
-
 static const char *judge_qcow2(const uint8_t *head, struct cloud_image *out)
 {
-    uint64_t version = cloud_image_number(head + VERSION_AT, 4);
+    uint64_t version = get_be(head + VERSION_AT, 4);
 
-    *out = (struct cloud_image){.qcow2 = true, .bytes = cloud_image_number(head + SIZE_AT, 8)};
+    *out = (struct cloud_image){.qcow2 = true, .bytes = get_be(head + SIZE_AT, 8)};
     if (version != 2 && version != 3)
         return "it is qcow2 of an unknown version: use a qcow2 or raw image";
-    if (cloud_image_number(head + BACKING_AT, 8))
+    if (get_be(head + BACKING_AT, 8))
         return "it names a backing file: use an image that is complete in one file";
-    if (version == 3 && cloud_image_number(head + INCOMPATIBLE_AT, 8) & HAS_DATA_FILE)
+    if (version == 3 && get_be(head + INCOMPATIBLE_AT, 8) & HAS_DATA_FILE)
         return "it names a data file: use an image that is complete in one file";
-    if (cloud_image_number(head + CRYPT_AT, 4))
+    if (get_be(head + CRYPT_AT, 4))
         return "it is encrypted: use an image that isn't";
     return NULL;
 }

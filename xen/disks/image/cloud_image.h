@@ -25,8 +25,6 @@ const char *cloud_image_read(int fd, uint64_t size, struct cloud_image *out);
 
 /* By xz, gzip, zstd, bzip2, zip or 7z. */
 bool cloud_image_is_packed(const uint8_t *head);
-/* A big-endian number of n bytes. */
-uint64_t cloud_image_number(const uint8_t *bytes, unsigned n);
 
 /* Returns NULL, or what this host lacks to write the image's disk. */
 const char *cloud_image_lacks(const struct cloud_image *image);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
+#include "peer/base/bytes.h"
 #include "peer/base/file.h"
 #include "xen/disks/image/cloud_image.h"
 #include "xen/disks/image/compressed.h"
@@ -35,14 +36,6 @@ struct contents {
     uint64_t largest_at, largest; /* of its partitions, in sectors */
 };
 
-static uint64_t little(const uint8_t *bytes, unsigned n)
-{
-    uint64_t value = 0;
-    while (n--)
-        value = value << 8 | bytes[n];
-    return value;
-}
-
 static bool has(const struct contents *c, size_t at, const char *magic)
 {
     return !memcmp(c->head + at, magic, strlen(magic));
@@ -68,14 +61,14 @@ static void note_partition(struct contents *c, uint64_t first, uint64_t end)
 static void measure_gpt(struct contents *c)
 {
     const uint8_t *header = c->head + SECTOR;
-    uint64_t at = little(header + 72, 4) * SECTOR, step = little(header + 84, 4);
+    uint64_t at = get_le(header + 72, 4) * SECTOR, step = get_le(header + 84, 4);
 
     c->partitions = true;
-    c->usual = (little(header + 32, 6) + 1) * SECTOR; /* the table's second copy */
-    for (uint64_t n = little(header + 80, 4); n && step >= 128 && at + step <= HEAD;
+    c->usual = (get_le(header + 32, 6) + 1) * SECTOR; /* the table's second copy */
+    for (uint64_t n = get_le(header + 80, 4); n && step >= 128 && at + step <= HEAD;
          n--, at += step) {
-        if (little(c->head + at, 8))
-            note_partition(c, little(c->head + at + 32, 6), little(c->head + at + 40, 6) + 1);
+        if (get_le(c->head + at, 8))
+            note_partition(c, get_le(c->head + at + 32, 6), get_le(c->head + at + 40, 6) + 1);
         c->efi_partition |= has(c, at, "\x28\x73\x2a\xc1\x1f\xf8\xd2\x11");
     }
 }
@@ -94,7 +87,7 @@ static void measure_mbr(struct contents *c)
             continue;
         c->partitions = true;
         c->efi_partition |= p[4] == 0xef;
-        note_partition(c, little(p + 8, 4), little(p + 8, 4) + little(p + 12, 4));
+        note_partition(c, get_le(p + 8, 4), get_le(p + 8, 4) + get_le(p + 12, 4));
     }
 }
 
@@ -103,11 +96,11 @@ static uint64_t file_system_size(const struct contents *c)
 {
     const uint8_t *ext = c->head + 1024;
 
-    if (has(c, 1024 + 56, "\x53\xef") && little(ext + 24, 4) <= 6)
-        return little(ext + 4, 4) << (10 + ext[24]);
+    if (has(c, 1024 + 56, "\x53\xef") && get_le(ext + 24, 4) <= 6)
+        return get_le(ext + 4, 4) << (10 + ext[24]);
     if (has(c, 0, "XFSB"))
-        return cloud_image_number(c->head + 4, 4) * cloud_image_number(c->head + 8, 8);
-    return has(c, 0, "hsqs") && little(c->head + 28, 2) == 4 ? little(c->head + 40, 8) : 0;
+        return get_be(c->head + 4, 4) * get_be(c->head + 8, 8);
+    return has(c, 0, "hsqs") && get_le(c->head + 28, 2) == 4 ? get_le(c->head + 40, 8) : 0;
 }
 
 /* The table of sections comes last. */
@@ -116,8 +109,8 @@ static void measure_elf(struct contents *c)
     bool wide = c->head[4] == 2;
     const uint8_t *sizes = c->head + (wide ? 58 : 46);
 
-    if (little(sizes, 2) == (wide ? 64 : 40))
-        c->needs = little(c->head + (wide ? 40 : 32), 4) + little(sizes, 2) * little(sizes + 2, 2);
+    if (get_le(sizes, 2) == (wide ? 64 : 40))
+        c->needs = get_le(c->head + (wide ? 40 : 32), 4) + get_le(sizes, 2) * get_le(sizes + 2, 2);
 }
 
 static void measure_raw(struct contents *c)
@@ -127,10 +120,9 @@ static void measure_raw(struct contents *c)
     c->disc = has(c, ISO_AT + 1, "CD001") || has(c, ISO_AT + 1, "BEA01");
     c->kernel = has(c, 510, "\x55\xaa") && has(c, 514, "HdrS");
     if (c->kernel) {
-        c->needs = (c->head[497] + UINT64_C(1)) * SECTOR + little(c->head + 500, 4) * 16 - 15;
-    } else if (has(c, ISO_AT, "\1CD001") &&
-               little(blocks, 4) == cloud_image_number(blocks + 4, 4)) {
-        c->usual = little(blocks, 4) * 2048;
+        c->needs = (c->head[497] + UINT64_C(1)) * SECTOR + get_le(c->head + 500, 4) * 16 - 15;
+    } else if (has(c, ISO_AT, "\1CD001") && get_le(blocks, 4) == get_be(blocks + 4, 4)) {
+        c->usual = get_le(blocks, 4) * 2048;
         c->needs = c->usual > ISO_PADDING ? c->usual - ISO_PADDING : 0;
     } else if (has(c, 0, "\177ELF") && has(c, 5, "\1\1")) {
         measure_elf(c);
@@ -189,7 +181,7 @@ static void measure_table(struct qcow2 *q, uint64_t at, uint64_t n, bool top,
                                at + i * step)))
             return;
 
-        uint64_t entry = cloud_image_number(block + in_block, 8);
+        uint64_t entry = get_be(block + in_block, 8);
         if (!top)
             measure_cluster(q, entry, first_cluster + i);
         else if (entry & QCOW2_OFFSET)
@@ -208,7 +200,7 @@ static bool measure_qcow2(int fd, struct contents *file, uint64_t from, struct c
 {
     const uint8_t *h = file->head;
     struct cloud_image image;
-    struct qcow2 q = {fd, file, (unsigned)cloud_image_number(h + 20, 4),
+    struct qcow2 q = {fd, file, (unsigned)get_be(h + 20, 4),
                       qcow2_features(file) & QCOW2_SUBCLUSTERS ? 16 : 8, .read = 0};
 
     file->needs = SECTOR;
@@ -216,9 +208,8 @@ static bool measure_qcow2(int fd, struct contents *file, uint64_t from, struct c
         return false;
     q.wanted = from >> q.bits;
     disk->size = q.disk_bytes = image.bytes;
-    raise_to(&file->needs, cloud_image_number(h + 48, 8) + 1); /* its reference counts */
-    measure_table(&q, cloud_image_number(h + 40, 8) & QCOW2_OFFSET, cloud_image_number(h + 36, 4),
-                  true, 0);
+    raise_to(&file->needs, get_be(h + 48, 8) + 1); /* its reference counts */
+    measure_table(&q, get_be(h + 40, 8) & QCOW2_OFFSET, get_be(h + 36, 4), true, 0);
 
     if (1U << q.bits < HEAD || q.wanted << q.bits != from)
         return false;
@@ -277,7 +268,7 @@ static const char *other_than_disk(const struct contents *c)
 
 static const char *boot_doubt(const struct contents *c, enum image_use use)
 {
-    bool boot_sector = has(c, 510, "\x55\xaa") && little(c->head, 8);
+    bool boot_sector = has(c, 510, "\x55\xaa") && get_le(c->head, 8);
 
     if (use == IMAGE_FOR_CDROM)
         return c->disc ? NULL : "is no ISO file";
@@ -363,7 +354,7 @@ static bool needs_firmware(int fd)
         return true;
 
     measure_raw(&disk);
-    if (!disk.partitions && !disk.file_system && !little(disk.head, 8))
+    if (!disk.partitions && !disk.file_system && !get_le(disk.head, 8))
         return false; /* no firmware would boot it either */
     return !memmem(disk.head, SECTOR, "GRUB ", 5) ||
            !read_disk(fd, disk.largest_at * SECTOR, &root) || !has(&root, 1024 + 56, "\x53\xef");

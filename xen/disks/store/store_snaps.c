@@ -13,6 +13,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/stalled.h"
@@ -240,19 +241,11 @@ void snaps_disown(struct disk_store *s, const struct disk_record *copy)
             disown(s, e);
 }
 
-static bool is_among(const struct vi_id *id, const struct vi_id *ids, unsigned n)
-{
-    for (unsigned i = 0; i < n; i++)
-        if (vi_id_equal(id, &ids[i]))
-            return true;
-    return false;
-}
-
 void disk_snaps_keep_only(struct disk_store *s, const struct vi_id *disk, const struct vi_id *ids,
                           unsigned n)
 {
     for (struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++)
-        if (e->is.name[0] && vi_id_equal(&e->is.disk, disk) && !is_among(&e->is.id, ids, n)) {
+        if (e->is.name[0] && vi_id_equal(&e->is.disk, disk) && !vi_id_among(ids, n, &e->is.id)) {
             disown(s, e);
             e->unwanted = true;
         }

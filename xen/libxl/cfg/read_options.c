@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 
 #define CPUS_MOST 4096
@@ -91,14 +92,6 @@ bool cfg_is_in_mib(const char *name)
 
 /* ---- one value ---- */
 
-static bool is_among(const char *name, const char *const *names, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (!strcmp(name, names[i]))
-            return true;
-    return false;
-}
-
 static bool suits_type(const struct option *o, enum hv_type type)
 {
     char own[16];
@@ -126,7 +119,7 @@ static void translate(const struct option *o, const char *value, char out[CFG_VA
     long long n;
 
     snprintf(out, CFG_VALUE, "%s", respell(o->name, value));
-    for (char *c = out; *c && is_among(o->name, caseless, ARRAY_SIZE(caseless)); c++)
+    for (char *c = out; *c && vi_word_among(caseless, o->name); c++)
         *c = (char)tolower((unsigned char)*c);
     if ((!is_switch && o->form != OPTION_NUMBER) || !cfg_number(value, &n) || n > INT32_MAX ||
         n < INT32_MIN)
@@ -223,7 +216,7 @@ bool cfg_add_option(struct cfg_reading *r, struct cfg_device of, const char *nam
     enum hv_type type = r->guest->is.type;
     char text[CFG_VALUE];
 
-    if (is_among(name, ignored, ARRAY_SIZE(ignored))) {
+    if (vi_word_among(ignored, name)) {
         objections_warn(r->found, "line %u: `%s` is ignored, since each host decides about that",
                         of.line, name);
         return true;

@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "peer/common/config/config.h"
 
@@ -212,9 +213,8 @@ static int set_head(struct envfile *f, const char *value)
 
 static int add_key_file(struct envfile *f, const char *path)
 {
-    for (unsigned i = 0; i < f->n_key_files; i++)
-        if (!strcmp(f->ssh_key[i], path))
-            return 0;
+    if (vi_row_among(f->ssh_key, f->n_key_files, path))
+        return 0;
     if (f->n_key_files == ENVFILE_KEY_FILES)
         return VI_EINVAL;
     if (path[0])

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "peer/common/config/config.h"
 #include "peer/common/keeper/order.h"
@@ -86,9 +87,8 @@ const char *envfile_rule_text(const struct envfile_rule *r, char out[ENVFILE_RUL
 static bool names_a_guest_twice(const struct envfile_rule *r)
 {
     for (unsigned i = 1; i < r->n; i++)
-        for (unsigned k = 0; k < i; k++)
-            if (!strcmp(r->guest[i], r->guest[k]))
-                return true;
+        if (vi_row_among(r->guest, i, r->guest[i]))
+            return true;
     return false;
 }
 
@@ -136,14 +136,6 @@ static int add_rule(struct envfile_guests *all, const char *value, unsigned line
 
 /* ---- chosen guests ---- */
 
-static bool has_guest(const struct envfile_choice *c, const char *name)
-{
-    for (unsigned i = 0; i < c->n; i++)
-        if (!strcmp(c->guest[i], name))
-            return true;
-    return false;
-}
-
 int envfile_choice_add(struct envfile_choice *c, enum choice_kind kind, const char *list, char *why,
                        size_t cap)
 {
@@ -152,7 +144,7 @@ int envfile_choice_add(struct envfile_choice *c, enum choice_kind kind, const ch
     c->is_said = true;
     c->kind = kind;
     while (take_word(&list, name)) {
-        if (has_guest(c, name))
+        if (vi_row_among(c->guest, c->n, name))
             continue;
         if (c->n == CHOICE_GUESTS)
             return vi_fail(VI_EINVAL, why, cap,

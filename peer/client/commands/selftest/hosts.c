@@ -1,6 +1,7 @@
 /* The self-test's first step: chooses the hosts, and asks each whether it can take the guest. */
 #include <string.h>
 
+#include "peer/base/index/lists.h"
 #include "peer/client/commands/selftest/internal.h"
 #include "peer/common/doctor/doctor.h"
 
@@ -111,9 +112,8 @@ static bool examine(struct selftest *t, unsigned n)
                                     selftest_text(t->answer, "version"), "hypervisor", hypervisor,
                                     "warnings", json_object_get(t->answer, "warnings")));
 
-    for (unsigned i = 0; i < n; i++)
-        if (!strcmp(t->host[i], host))
-            return selftest_fail(t, "%s is named twice: name each host once", host);
+    if (vi_row_among(t->host, n, host))
+        return selftest_fail(t, "%s is named twice: name each host once", host);
     t->lacks_dom0_mem[n] = dom0_has_all(t->answer);
     return can_take_guest(t, host, t->answer);
 }

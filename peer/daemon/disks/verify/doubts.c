@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/text.h"
 #include "peer/common/keeper/doubt.h"
 
@@ -17,7 +18,7 @@ uint32_t doubts_finder(const struct vi_id *disk, const struct vi_id *standby_cop
     struct vi_id id;
 
     vi_id_hash(&id, "violin standby copy", disk->b, VI_ID_SIZE, standby_copy->b, VI_ID_SIZE);
-    return (uint32_t)id.b[0] << 24 | (uint32_t)id.b[1] << 16 | (uint32_t)id.b[2] << 8 | id.b[3];
+    return get_be32(id.b);
 }
 
 /* Most guests have none, and needn't be decoded. */

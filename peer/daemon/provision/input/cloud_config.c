@@ -9,6 +9,7 @@
 #include <yaml.h>
 
 #include "peer/base/array.h"
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "peer/common/config/config.h"
 
@@ -275,9 +276,8 @@ static void check_name(const struct loaded *l, const yaml_node_t *key)
     struct nearest n = nearest_to(text_of(key));
     char what[128] = "is no key that cloud-init is known to read in user data";
 
-    for (size_t i = 0; i < ARRAY_SIZE(known_keys); i++)
-        if (!strcmp(n.typed, known_keys[i]))
-            return;
+    if (vi_word_among(known_keys, n.typed))
+        return;
     for (size_t i = 0; i < ARRAY_SIZE(known_keys) && strlen(n.typed) < 40; i++)
         nearest_try(&n, known_keys[i]);
     if (n.best)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/bytes.h"
 
 #define BLANKS        " \t"
 #define KEY_BYTES     12288
@@ -76,20 +77,15 @@ static bool are_options(char *text)
     return known;
 }
 
-static size_t length_at(const uint8_t *b)
-{
-    return (size_t)b[0] << 24 | (size_t)b[1] << 16 | (size_t)b[2] << 8 | b[3];
-}
-
 /* Returns 0 unless they fill the key exactly. */
 static unsigned count_fields(const uint8_t *key, size_t len, size_t *longest)
 {
     unsigned n = 0;
     size_t at = 0;
 
-    for (*longest = 0; at + 4 <= len; at += 4 + length_at(key + at), n++)
-        if (length_at(key + at) > *longest)
-            *longest = length_at(key + at);
+    for (*longest = 0; at + 4 <= len; at += 4 + (size_t)get_be32(key + at), n++)
+        if (get_be32(key + at) > *longest)
+            *longest = get_be32(key + at);
     return at == len ? n : 0;
 }
 
@@ -102,7 +98,7 @@ static const char *key_fault(const char *type, const char *base64, bool *certain
                           sodium_base64_VARIANT_ORIGINAL) ||
         len < 4 + named)
         return DAMAGED;
-    if (length_at(key) != named || memcmp(key + 4, type, named) != 0)
+    if (get_be32(key) != named || memcmp(key + 4, type, named) != 0)
         return "doesn't begin with the type of its key: copy the whole line again";
 
     unsigned fields = count_fields(key, len, &longest);

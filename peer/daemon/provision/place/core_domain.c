@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "peer/base/index/lists.h"
+
 unsigned provision_count_nodes(const struct provision_job *j)
 {
     return j->n - (j->n && j->item[0].head);
@@ -24,10 +26,7 @@ bool provision_is_abroad(const struct provision *m, const struct vi_id *host)
 
 static bool was_tried(const struct provision_job *j, const char *domain)
 {
-    for (unsigned i = 0; i < j->away.n_tried; i++)
-        if (!strcmp(j->away.tried[i], domain))
-            return true;
-    return false;
+    return vi_row_among(j->away.tried, j->away.n_tried, domain);
 }
 
 bool provision_has_given_up(const struct provision *m, const struct provision_job *j,

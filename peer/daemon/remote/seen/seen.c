@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/lookup.h"
@@ -33,8 +34,7 @@ static struct vi_id key_of(const struct vi_id *host, unsigned page)
 {
     struct vi_id key = *host;
 
-    key.b[sizeof key.b - 2] = (uint8_t)(page >> 8);
-    key.b[sizeof key.b - 1] = (uint8_t)page;
+    put_be(key.b + VI_ID_SIZE - 2, 2, page);
     return key;
 }
 

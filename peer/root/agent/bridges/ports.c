@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 
 static uint32_t number_between(const char *text, const char *prefix, char after)
@@ -30,15 +31,11 @@ uint32_t agent_port_domid(const struct agent_link *l)
 static bool add(struct agent_ports *ports, const struct agent_link *l, const char *bridge,
                 const char *vlans)
 {
-    if (ports->n == ports->room) {
-        unsigned room = ports->room ? ports->room * 2 : 16;
-        struct agent_port *more = realloc(ports->port, room * sizeof *more);
-        if (!more)
-            return false;
-        ports->port = more;
-        ports->room = room;
-    }
+    struct agent_port *all = vi_grown(ports->port, ports->n, sizeof *all, UINT32_MAX);
+    if (!all)
+        return false;
 
+    ports->port = all;
     struct agent_port *p = &ports->port[ports->n++];
     p->domid = agent_port_domid(l);
     snprintf(p->name, sizeof p->name, "%s", l->name);

@@ -20,7 +20,7 @@ struct agent_port {
 };
 
 struct agent_ports {
-    unsigned n, room;
+    unsigned n;
     struct agent_port *port;
 };
 
