@@ -1,8 +1,10 @@
 /* Whole buffers and whole files. See file.h. */
 #include "peer/base/file.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -46,10 +48,43 @@ bool file_read_line(const char *path, char *out, size_t cap)
     return has_line;
 }
 
-bool file_has(const char *path, const char *word)
+bool file_find_line(const char *path, const char *word, char *line, size_t cap)
 {
-    char text[2048];
-    return file_read_text(path, text, sizeof text) && strstr(text, word);
+    FILE *f = fopen(path, "re");
+    bool found = false;
+
+    while (f && !found && fgets(line, (int)cap, f))
+        found = strstr(line, word) != NULL;
+    if (f)
+        fclose(f);
+    return found;
+}
+
+ssize_t file_read_input(const char *path, void *out, size_t cap)
+{
+    FILE *f = strcmp(path, "-") ? fopen(path, "re") : stdin;
+    if (!f)
+        return -1;
+
+    size_t len = fread(out, 1, cap, f);
+    int cause = ferror(f) ? errno : 0;
+    if (f != stdin)
+        fclose(f);
+    errno = cause;
+    return cause ? -1 : (ssize_t)len;
+}
+
+unsigned file_count(const char *folder, const char *pattern, char *first, size_t cap)
+{
+    DIR *dir = opendir(folder);
+    unsigned n = 0;
+
+    for (const struct dirent *e; dir && (e = readdir(dir));)
+        if (!fnmatch(pattern, e->d_name, FNM_PERIOD) && !n++ && cap)
+            snprintf(first, cap, "%.*s", (int)cap - 1, e->d_name);
+    if (dir)
+        closedir(dir);
+    return n;
 }
 
 bool file_read_all(int fd, void *data, size_t len)

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 /* Reads until len bytes have come, the input ends (errno is then EIO) or a read fails. Returns how
  * many have come. */
@@ -22,8 +23,14 @@ bool file_send_all(int fd, const void *data, size_t len);
 bool file_read_text(const char *path, char *out, size_t cap);
 /* The same for its first line, without the line's end. False: it has none. */
 bool file_read_line(const char *path, char *out, size_t cap);
-/* Is the word among its first 2 KiB? */
-bool file_has(const char *path, const char *word);
+/* Copies the first line that has the word, which must lie within its first cap - 1 bytes. */
+bool file_find_line(const char *path, const char *word, char *line, size_t cap);
+#define file_has(path, word) file_find_line(path, word, (char[2048]){""}, 2048)
+/* Reads the beginning of a file that a user has named; "-" is standard input. Returns how many
+ * bytes have come, or -1. */
+ssize_t file_read_input(const char *path, void *out, size_t cap);
+/* How many names in a folder fit the shell's pattern. `first` gets one of them, unless cap is 0. */
+unsigned file_count(const char *folder, const char *pattern, char *first, size_t cap);
 
 #define FILE_UNFINISHED ".new" /* ends the name of a file while it is written */
 

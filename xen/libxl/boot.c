@@ -210,20 +210,15 @@ void backend_boot_lend_disk(const struct backend *lx, libxl_domain_config *c)
 /* A Xen from before XSA-443 ignores backend_boot_restrict(), and its pygrub has no --runas. */
 static const char *why_no_pygrub(const struct backend *lx)
 {
-    bool drops_root = false;
-    char line[256], path[PATH_MAX];
-    FILE *f;
+    char path[PATH_MAX];
 
     if (!allowed_has(&lx->allowed.boot_loaders, PYGRUB))
         return "it boots by pygrub: add `pygrub` to `boot-loaders` on this host, too";
-    f = find_of_xen(lx, "bin/" PYGRUB, path) ? fopen(path, "re") : NULL;
-    if (!f)
+    if (!find_of_xen(lx, "bin/" PYGRUB, path) || access(path, R_OK))
         return "it boots by pygrub, which this host's Xen doesn't have";
 
-    while (!drops_root && fgets(line, sizeof line, f))
-        drops_root = strstr(line, "--runas") != NULL;
-    fclose(f);
-    return drops_root ? NULL : "this host's pygrub can only run as root: update its Xen";
+    return file_has(path, "--runas") ? NULL
+                                     : "this host's pygrub can only run as root: update its Xen";
 }
 
 static bool lacks_shim(const struct backend *lx, const libxl_domain_config *c)

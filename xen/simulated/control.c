@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "peer/base/index/lists.h"
+#include "peer/base/mac.h"
 #include "peer/base/text.h"
 #include "xen/simulated/memory.h"
 #include "xen/start_rules.h"
@@ -276,7 +277,6 @@ static void do_list(struct sim *s, struct connection *c)
     at = (size_t)snprintf(text, cap, "ok");
     for (unsigned i = 0; i < n; i++) {
         const struct sim_guest *g = sim_model_at(s->model, i);
-        const uint8_t *m = g->cfg.vifs[0].mac;
         struct hv_guest v;
         sim_guest_view(g, &v);
         at += (size_t)snprintf(
@@ -284,13 +284,12 @@ static void do_list(struct sim *s, struct connection *c)
             "%s name=%s uuid=%s domid=%" PRIu32 " state=%s incoming=%d memory=%" PRIu64
             " target=%" PRIu64 " maxmem=%" PRIu64 " used=%" PRIu64 " cpu=%.0f weight=%" PRIu32
             " cap=%" PRIu32 " slowed=%" PRIu32 " parked=%" PRIu32 " cpu_ms=%" PRIu64
-            " steal_ms=%" PRIu64 " kills=%" PRIu64
-            " spread=%u mac=%02x:%02x:%02x:%02x:%02x:%02x bridge=%s",
+            " steal_ms=%" PRIu64 " kills=%" PRIu64 " spread=%u mac=%s bridge=%s",
             i ? ";" : "", g->cfg.name, vi_uuid_format(&g->cfg.uuid, uuid), g->domid,
             hv_state_name(g->state), g->incoming, g->current_kb / 1024, g->target_kb / 1024,
             g->cfg.max_kb / 1024, g->cfg.load.used_kb / 1024, g->cfg.load.cpu, g->cfg.weight,
             g->cfg.cap, g->slowed, g->parked, g->cpu_time_ns / 1000000, g->steal_ns / 1000000,
-            g->kernel.kills, g->pinned, m[0], m[1], m[2], m[3], m[4], m[5], g->cfg.vifs[0].bridge);
+            g->kernel.kills, g->pinned, MAC_TEXT_OF(g->cfg.vifs[0].mac), g->cfg.vifs[0].bridge);
         if (at >= cap - 2)
             break;
     }

@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/mac.h"
 #include "peer/base/text.h"
 
 #define COMMANDS_MAX 4
@@ -160,15 +161,13 @@ static void bridge_mtu(const char *bridge, char out[16])
 int sim_net_create(struct sim_net *n, const struct sim_guest *g, sim_net_done *done, void *arg)
 {
     char veth[16], mtu[16], mac[18];
-    const uint8_t *m = g->cfg.vifs[0].mac;
     struct chain *c = chain_new(n, done, arg);
     if (!c)
         return VI_ENOMEM;
     if (has_net(g)) {
         veth_name(g, veth);
         bridge_mtu(g->cfg.vifs[0].bridge, mtu);
-        snprintf(mac, sizeof mac, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4],
-                 m[5]);
+        mac_format(g->cfg.vifs[0].mac, mac);
         WORDS(command(c), "ip", "link", "add", veth, "mtu", mtu, "type", "veth", "peer", "name",
               g->cfg.ifname, "mtu", mtu, "address", mac, "netns", g->cfg.netns);
         if (g->cfg.vifs[0].bridge[0])

@@ -11,6 +11,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/mac.h"
 #include "peer/base/text.h"
 
 #define KB_MAX ((uint64_t)1 << 34)
@@ -393,9 +394,7 @@ int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
     vi_text_add(out, cap, " uuid=%s", vi_uuid_format(&c->uuid, uuid));
     add_keys(g, &next, "cap", out, cap);
     for (unsigned i = 0; i < c->n_vifs; i++) {
-        const uint8_t *m = c->vifs[i].mac;
-        vi_text_add(out, cap, " mac=%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4],
-                    m[5]);
+        vi_text_add(out, cap, " mac=%s", MAC_TEXT_OF(c->vifs[i].mac));
         if (c->vifs[i].bridge[0])
             vi_text_add(out, cap, " bridge=%s", c->vifs[i].bridge);
         if (sim_devid(c, i) != i)

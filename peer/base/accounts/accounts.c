@@ -9,6 +9,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "peer/base/file.h"
+
 #define GROUPS_MOST 256
 #define END_TEXT    40
 
@@ -65,18 +67,14 @@ static bool find_socket(const struct sockaddr_in6 *its, const struct sockaddr_in
                         uid_t *uid)
 {
     char local[END_TEXT], remote[END_TEXT], ends[2 * END_TEXT + 4], line[256], user[12], inode[24];
-    FILE *table = fopen(six ? "/proc/net/tcp6" : "/proc/net/tcp", "re");
-    const char *at = NULL;
 
     format_end(its, six, local);
     format_end(ours, six, remote);
     snprintf(ends, sizeof ends, ": %s %s ", local, remote);
-    while (table && !at && fgets(line, sizeof line, table))
-        at = strstr(line, ends);
-    if (table)
-        fclose(table);
 
-    if (!at || sscanf(at + strlen(ends), "%*s %*s %*s %*s %11s %*s %23s", user, inode) != 2)
+    if (!file_find_line(six ? "/proc/net/tcp6" : "/proc/net/tcp", ends, line, sizeof line) ||
+        sscanf(strstr(line, ends) + strlen(ends), "%*s %*s %*s %*s %11s %*s %23s", user, inode) !=
+            2)
         return false;
     *uid = (uid_t)strtoul(user, NULL, 10);
     return strcmp(inode, "0") != 0;

@@ -8,6 +8,7 @@
 
 #include "peer/base/index/lists.h"
 #include "peer/base/text.h"
+#include "peer/base/wire.h"
 #include "peer/client/cli/print.h"
 
 static void json_string(FILE *out, const char *s, size_t n)
@@ -137,6 +138,18 @@ void cli_json_write(FILE *out, const msgpack_object *v)
     case MSGPACK_OBJECT_MAP: json_map(out, v); break;
     default: fputs("null", out);
     }
+}
+
+void cli_json_written(FILE *out, const struct vi_writer *w)
+{
+    msgpack_unpacked u;
+
+    msgpack_unpacked_init(&u);
+    if (msgpack_unpack_next(&u, (const char *)w->data, w->len, NULL) == MSGPACK_UNPACK_SUCCESS) {
+        cli_json_write(out, &u.data);
+        fputc('\n', out);
+    }
+    msgpack_unpacked_destroy(&u);
 }
 
 void cli_json(const msgpack_object *v, bool newline)

@@ -1,14 +1,12 @@
 /* `violin leftovers`: what must stay on a host from which Violin is removed. The Debian package
  * asks this while it still has the program, and keeps such folders when it is purged.
  * `violin dependents` names the guests that nobody would start, and saves their files. */
-#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/base/text.h"
 #include "peer/client/cli/stored.h"
 
 /* Guests, running or not, whose configuration on this host may be only in the database. */
@@ -22,19 +20,6 @@ static void say(const char *path, unsigned n, const char *one, const char *many)
         printf("%s\tone %s\n", path, one);
     else if (n)
         printf("%s\t%u %s\n", path, n, many);
-}
-
-/* Files whose names end so; "": all. */
-static unsigned files(const char *folder, const char *end)
-{
-    DIR *dir = opendir(folder);
-    struct dirent *e;
-    unsigned n = 0;
-    while (dir && (e = readdir(dir)))
-        n += e->d_name[0] != '.' && vi_text_ending(e->d_name, end);
-    if (dir)
-        closedir(dir);
-    return n;
 }
 
 /* A guest that has left keeps a row, too. One that can't be decoded may be a later release's. */
@@ -70,12 +55,12 @@ static int do_leftovers(const struct cli_context *x, struct args *a)
     say(c.state_dir, guests.protected, "configuration of a protected guest",
         "configurations of protected guests");
     if (!config_image_cache(&c))
-        say(c.image_cache, files(c.image_cache, ""), "image from which guests may start",
-            "images from which guests may start");
+        say(c.image_cache, file_count(c.image_cache, "*", NULL, 0),
+            "image from which guests may start", "images from which guests may start");
     snprintf(path, sizeof path, "%s/authority", c.state_dir);
     say(path, access(path, F_OK) == 0, "key that admits hosts to the domain", "");
     standalone_disk_folder(&c, path);
-    say(path, files(path, ".disk"), "disk", "disks");
+    say(path, file_count(path, "*.disk", NULL, 0), "disk", "disks");
     return CLI_OK;
 }
 

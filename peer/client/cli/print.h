@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+struct vi_writer;
+
 enum cli_format {
     CLI_TEXT,    /* as it is */
     CLI_COUNT,   /* an integer */
@@ -70,7 +72,9 @@ void cli_warn(const char *text);
 /* Writes a value as JSON. Each point in time, which is a number of seconds, has a text beside it:
  * "time" beside "at". */
 void cli_json_write(FILE *out, const msgpack_object *v);
-/* The same on standard output, at once. */
+/* The same for what a writer holds, as one line. */
+void cli_json_written(FILE *out, const struct vi_writer *w);
+/* As cli_json_write() on standard output, at once. */
 void cli_json(const msgpack_object *v, bool newline);
 void cli_json_text(const char *text); /* with its quotes */
 

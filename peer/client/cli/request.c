@@ -10,6 +10,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/client/cli/command.h"
 
@@ -105,7 +106,6 @@ void cli_error_as_json(void)
 {
     char bytes[sizeof latest_error + 128];
     struct vi_writer w;
-    msgpack_unpacked u;
 
     if (latest_error.is_answer)
         return;
@@ -116,38 +116,24 @@ void cli_error_as_json(void)
     vi_write_map(&w, 1);
     vi_write_str(&w, "error");
     vi_write_error(&w, latest_error.code, latest_error.reason, latest_error.text);
-    msgpack_unpacked_init(&u);
-    if (msgpack_unpack_next(&u, bytes, w.len, NULL) == MSGPACK_UNPACK_SUCCESS) {
-        cli_json_write(stderr, &u.data);
-        fputc('\n', stderr);
-    }
-    msgpack_unpacked_destroy(&u);
+    cli_json_written(stderr, &w);
 }
 
 const char *cli_code(const char *what, const char *arg, char room[CLI_CODE_MAX])
 {
     bool piped = !strcmp(arg, "-");
-    FILE *in;
-    size_t n = 0;
-    int err;
     if (!piped && arg[0] != '/' && arg[0] != '.' && access(arg, F_OK))
         return arg;
 
-    in = piped ? stdin : fopen(arg, "re");
-    if (in)
-        n = fread(room, 1, CLI_CODE_MAX, in);
-    err = !in || ferror(in) ? errno : 0;
-    if (in && !piped)
-        fclose(in);
-
-    if (!err && n > 0 && n < CLI_CODE_MAX) {
+    ssize_t n = file_read_input(arg, room, CLI_CODE_MAX);
+    if (n > 0 && n < CLI_CODE_MAX) {
         room[n] = '\0';
         return room;
     }
     cli_usage("no %s can be read from %s: %s", what, piped ? "standard input" : arg,
-              err ? strerror(err)
-              : n ? "it is too long for one"
-                  : "it is empty");
+              n < 0 ? strerror(errno)
+              : n   ? "it is too long for one"
+                    : "it is empty");
     return NULL;
 }
 

@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -10,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/client/commands/guest/config.h"
 #include "peer/client/commands/internal.h"
 #include "xen/disks/image/inspect.h"
 
@@ -111,29 +111,14 @@ static int wait_added(struct cli_client *c, const struct args *a)
     return 0;
 }
 
-/* The BLAKE2b-256 of a file, by which an image is known. */
-static bool hash_file(int fd, char hex[65])
-{
-    uint8_t hash[32], *buf = malloc(COPY_BYTES);
-    crypto_generichash_state s;
-    ssize_t n = -1;
-    crypto_generichash_init(&s, NULL, 0, sizeof hash);
-    while (buf && (n = read(fd, buf, COPY_BYTES)) > 0)
-        crypto_generichash_update(&s, buf, (size_t)n);
-    free(buf);
-    crypto_generichash_final(&s, hash, sizeof hash);
-    sodium_bin2hex(hex, 65, hash, sizeof hash);
-    return n == 0;
-}
-
 /* There is an image of this name in the cache. If it is this file, a script has repeated the
  * command. */
 static int exists(struct cli_client *c, const struct args *a, const char *name, int fd,
                   uint64_t size)
 {
     const msgpack_object *r = cli_peek(c, "image.show", CLI_PARAM("image", name));
-    char hex[65];
-    if (cli_get_number(r, "size", 0) != (double)size || !hash_file(fd, hex) ||
+    char hex[CLI_HASH_TEXT];
+    if (cli_get_number(r, "size", 0) != (double)size || !cli_hash_file(fd, hex) ||
         !cli_text_is(r, "hash", hex))
         return cli_print_error(c);
     if (a->json)

@@ -143,14 +143,11 @@ int setup_export(const struct setup *s, const char *file, const char *passphrase
 static int read_backup(const char *path, struct backup *b)
 {
     uint8_t data[BACKUP_MAX + 1];
-    FILE *f = fopen(path, "r");
-    size_t len;
-    int err;
-    if (!f)
+    ssize_t len = file_read_input(strcmp(path, "-") ? path : "./-", data, sizeof data);
+    if (len < 0)
         return setup_fail("%s: %s", path, strerror(errno));
-    len = fread(data, 1, sizeof data, f);
-    fclose(f);
-    err = backup_decode(b, data, len);
+
+    int err = backup_decode(b, data, (size_t)len);
     if (err == VI_EVERSION)
         return setup_fail("%s: a later version of violin wrote this file", path);
     return err ? setup_fail("%s: this is not a backup of an authority, or it is damaged", path) : 0;

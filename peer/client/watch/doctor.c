@@ -5,7 +5,7 @@
 
 #include "peer/base/text.h"
 #include "peer/base/version.h"
-#include "peer/base/wire.h"
+#include "peer/base/fields.h"
 #include "peer/common/doctor/doctor.h"
 #include "peer/client/watch/seeds.h"
 #include "peer/client/watch/watch.h"
@@ -117,46 +117,23 @@ static void write_json(const struct findings *found)
 {
     size_t cap = sizeof *found + 4096;
     uint8_t *b = malloc(cap);
-    msgpack_unpacked u;
     struct vi_writer w;
-    size_t off = 0;
     if (!b)
         return;
+
     vi_writer_init(&w, b, cap);
     vi_open_map(&w);
-    vi_write_str(&w, "findings");
-    vi_write_array(&w, found->n);
-    for (unsigned i = 0; i < found->n; i++) {
-        const struct finding *f = &found->finding[i];
-        vi_open_map(&w);
-        vi_write_str(&w, "check");
-        vi_write_str(&w, f->check);
-        vi_write_str(&w, "what");
-        vi_write_str(&w, f->what);
-        vi_write_str(&w, "effect");
-        vi_write_str(&w, f->effect);
-        vi_write_str(&w, "remedy");
-        vi_write_str(&w, f->remedy);
-        vi_write_str(&w, "critical");
-        vi_write_bool(&w, f->critical);
-        vi_close(&w);
-    }
-    vi_write_str(&w, "unchecked");
-    vi_write_array(&w, found->n_unchecked);
-    for (unsigned i = 0; i < found->n_unchecked; i++)
-        vi_write_str(&w, found->unchecked[i]);
-    if (found->n_notes) {
-        vi_write_str(&w, "notes");
-        vi_write_array(&w, found->n_notes);
-        for (unsigned i = 0; i < found->n_notes; i++)
-            vi_write_str(&w, found->note[i]);
-    }
+    put_array_of(&w, "findings", found->n);
+    for (const struct finding *f = found->finding; f < found->finding + found->n; f++)
+        params_write(&w, PARAMS(P_TEXT("check", f->check), P_TEXT("what", f->what),
+                                P_TEXT("effect", f->effect), P_TEXT("remedy", f->remedy),
+                                P_BOOL("critical", f->critical)));
+    put_texts(&w, "unchecked", found->unchecked, found->n_unchecked);
+    if (found->n_notes)
+        put_texts(&w, "notes", found->note, found->n_notes);
     vi_close(&w);
 
-    msgpack_unpacked_init(&u);
-    if (msgpack_unpack_next(&u, (const char *)b, w.len, &off) == MSGPACK_UNPACK_SUCCESS)
-        cli_json(&u.data, true);
-    msgpack_unpacked_destroy(&u);
+    cli_json_written(stdout, &w);
     free(b);
 }
 

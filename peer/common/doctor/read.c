@@ -1,6 +1,5 @@
 /* Reads what the doctor judges. Files are read below a folder that stands for /, so that tests can
  * make any host. See doctor.h. */
-#include <dirent.h>
 #include <errno.h>
 #include <ifaddrs.h>
 #include <netinet/in.h>
@@ -25,44 +24,16 @@
 
 /* ---- files ---- */
 
-static FILE *open_below(const char *root, const char *path)
+/* A path that is too long becomes "", which no file has. */
+static const char *join(char out[PATH], const char *root, const char *path)
 {
-    char whole[PATH];
-    return (size_t)snprintf(whole, sizeof whole, "%s%s", root, path) < sizeof whole
-               ? fopen(whole, "re")
-               : NULL;
+    return (size_t)snprintf(out, PATH, "%s%s", root, path) < PATH ? out : "";
 }
+#define BELOW(root, path) join((char[PATH]){""}, root, path)
 
 static bool exists(const char *root, const char *path)
 {
-    char whole[PATH];
-    struct stat st;
-    return (size_t)snprintf(whole, sizeof whole, "%s%s", root, path) < sizeof whole &&
-           lstat(whole, &st) == 0;
-}
-
-/* Returns the first entry of a folder that begins with `begins` and ends with `ends`, and how many
- * there are. */
-static unsigned entries(const char *root, const char *folder, const char *begins, const char *ends,
-                        char *first, size_t cap)
-{
-    char whole[PATH];
-    struct dirent *e;
-    unsigned n = 0;
-    DIR *d;
-    snprintf(whole, sizeof whole, "%s%s", root, folder);
-    d = opendir(whole);
-    while (d && (e = readdir(d))) {
-        size_t len = strlen(e->d_name), end = strlen(ends);
-        if (e->d_name[0] == '.' || strncmp(e->d_name, begins, strlen(begins)) != 0 || len < end ||
-            strcmp(e->d_name + len - end, ends) != 0)
-            continue;
-        if (n++ == 0 && first)
-            snprintf(first, cap, "%.*s", (int)cap - 1, e->d_name);
-    }
-    if (d)
-        closedir(d);
-    return n;
+    return !lstat(BELOW(root, path), &(struct stat){0});
 }
 
 /* ---- kernel modules ---- */
@@ -78,28 +49,19 @@ static void kernel_name(const char *name, char *out, size_t cap)
 
 static bool is_built_in(const char *root, const char *name)
 {
-    char release[80] = "", path[160], line[300], file[80];
-    FILE *f = open_below(root, "/proc/sys/kernel/osrelease");
-    bool found = false;
-    if (f && fgets(release, sizeof release, f))
-        release[strcspn(release, "\n")] = 0;
-    if (f)
-        fclose(f);
+    char release[80], path[160], file[80];
+
+    (void)file_read_line(BELOW(root, "/proc/sys/kernel/osrelease"), release, sizeof release);
     snprintf(path, sizeof path, "/lib/modules/%s/modules.builtin", release);
     snprintf(file, sizeof file, "/%s.ko", name);
-    f = open_below(root, path);
-    while (f && !found && fgets(line, sizeof line, f))
-        found = strstr(line, file) != NULL;
-    if (f)
-        fclose(f);
-    return found;
+    return file_has(BELOW(root, path), file);
 }
 
 static void read_modules(struct doctor_facts *f, const char *root)
 {
     char line[300], name[40], path[80];
     for (unsigned i = 0; i < DOCTOR_MODULES; i++) {
-        FILE *list = open_below(root, "/proc/modules");
+        FILE *list = fopen(BELOW(root, "/proc/modules"), "re");
         bool there = false;
         kernel_name(doctor_modules[i].name, name, sizeof name);
         snprintf(path, sizeof path, "/sys/module/%s", name);
@@ -115,19 +77,11 @@ static void read_modules(struct doctor_facts *f, const char *root)
 
 /* ---- Xen and Debian's scripts for it ---- */
 
-static bool has_word(const char *root, const char *path, const char *word)
-{
-    char whole[PATH];
-    return (size_t)snprintf(whole, sizeof whole, "%s%s", root, path) < sizeof whole &&
-           file_has(whole, word);
-}
-
 static bool is_masked(const char *root, const char *unit)
 {
-    char whole[PATH], to[32];
-    ssize_t n;
-    snprintf(whole, sizeof whole, "%s%s", root, unit);
-    n = readlink(whole, to, sizeof to - 1);
+    char to[32];
+    ssize_t n = readlink(BELOW(root, unit), to, sizeof to - 1);
+
     to[n > 0 ? n : 0] = 0;
     return !strcmp(to, "/dev/null");
 }
@@ -147,7 +101,7 @@ static bool xendomains_starts(const char *root)
     }
     if (is_masked(root, "/etc/systemd/system/xendomains.service"))
         return false;
-    return entries(root, "/etc/rc2.d", "S", "xendomains", NULL, 0) ||
+    return file_count(BELOW(root, "/etc/rc2.d"), "S*xendomains", NULL, 0) ||
            exists(root, "/etc/systemd/system/multi-user.target.wants/xendomains.service");
 }
 
@@ -155,7 +109,7 @@ static bool xendomains_starts(const char *root)
 static void shell_value(const char *root, const char *path, const char *name, char *out, size_t cap)
 {
     char line[400];
-    FILE *f = open_below(root, path);
+    FILE *f = fopen(BELOW(root, path), "re");
     out[0] = 0;
     while (f && fgets(line, sizeof line, f)) {
         char *p = line + strspn(line, " \t");
@@ -184,12 +138,13 @@ static void read_xendomains(struct doctor_facts *f, const char *root)
     shell_value(root, settings, "XENDOMAINS_RESTORE", restore, sizeof restore);
     f->xendomains_restore = restore[0] != 0;
     if (f->xendomains_save[0])
-        f->saved = entries(root, f->xendomains_save, "", "", f->saved_name, sizeof f->saved_name);
+        f->saved =
+            file_count(BELOW(root, f->xendomains_save), "*", f->saved_name, sizeof f->saved_name);
 }
 
 static void read_xen(struct doctor_facts *f, const char *root)
 {
-    f->xen = has_word(root, "/proc/xen/capabilities", "control_d") ? ANSWER_YES : ANSWER_NO;
+    f->xen = file_has(BELOW(root, "/proc/xen/capabilities"), "control_d") ? ANSWER_YES : ANSWER_NO;
     if (f->xen == ANSWER_YES && !root[0] && geteuid() == 0)
         f->dom0_all = hypervisor_libxl_dom0_has_all() ? ANSWER_YES : ANSWER_NO;
 }

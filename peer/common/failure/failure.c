@@ -6,6 +6,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/fields.h"
 
 static const char *const reason_names[] = {[VI_BY_CODE] = "",
                                            [VI_GUEST_NOT_HERE] = "guest_not_here",
@@ -81,10 +82,7 @@ void vi_write_error(struct vi_writer *w, int code, enum vi_reason reason, const 
     vi_write_map(w, 4);
     vi_write_str(w, "code");
     vi_write_int(w, code);
-    vi_write_str(w, "name");
-    vi_write_str(w, error_name(code));
-    vi_write_str(w, "reason");
-    vi_write_str(w, reason ? vi_reason_name(reason) : error_name(code));
-    vi_write_str(w, "message");
-    vi_write_str(w, message);
+    put_text(w, "name", error_name(code));
+    put_text(w, "reason", reason ? vi_reason_name(reason) : error_name(code));
+    put_text(w, "message", message);
 }

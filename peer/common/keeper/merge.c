@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/mac.h"
 #include "peer/common/keeper/devices.h"
 #include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/settings.h"
@@ -88,8 +89,7 @@ static void merge_disks(const struct merge *m)
 
 static void lose_vif(const struct merge *m, const char *what, const uint8_t mac[6])
 {
-    objections_warn(m->lost, "%s %02x:%02x:%02x:%02x:%02x:%02x by `xl`", what, mac[0], mac[1],
-                    mac[2], mac[3], mac[4], mac[5]);
+    objections_warn(m->lost, "%s %s by `xl`", what, MAC_TEXT_OF(mac));
 }
 
 static void add_vif(const struct merge *m, unsigned i)

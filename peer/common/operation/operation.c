@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/fields.h"
 
 #define BUSY_MAX VI_MIN /* of a host that has too many questions to answer another */
 
@@ -332,14 +333,11 @@ void operation_write(const struct operation *o, struct vi_writer *w, bool with_p
     write_text(w, "subject", o->name[0] ? o->name : o->subject);
     write_text(w, "state", state_of(o));
     write_text(w, "note", o->note);
-    vi_write_str(w, "version");
-    vi_write_uint(w, o->version);
-    vi_write_str(w, "cancellable");
-    vi_write_bool(w, o->cancel.method || waits_to_order(o) || op_may_delete_again(o));
+    put_uint(w, "version", o->version);
+    put_bool(w, "cancellable", o->cancel.method || waits_to_order(o) || op_may_delete_again(o));
 
     if (o->part >= 0 && !o->over) {
-        vi_write_str(w, "done_pct");
-        vi_write_uint(w, (uint64_t)(100 * o->part));
+        put_uint(w, "done_pct", (uint64_t)(100 * o->part));
     }
     if (o->err) {
         vi_write_str(w, "error");

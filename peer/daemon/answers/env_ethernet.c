@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/mac.h"
 #include "peer/daemon/core/rpc_fields.h"
 
 #define TRAFFIC_ROWS 1024 /* pairs of MACs, at most: those that were seen first */
@@ -52,18 +53,6 @@ static void write_env_counters(struct daemon *d, struct vi_writer *w, const stru
     vi_close(w);
 }
 
-static const char *mac_text(const uint8_t m[6], char out[18])
-{
-    snprintf(out, 18, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4], m[5]);
-    return out;
-}
-
-void answers_write_mac(struct vi_writer *w, const uint8_t mac[6])
-{
-    char text[18];
-    vi_write_str(w, mac_text(mac, text));
-}
-
 void answers_write_ip(struct vi_writer *w, const uint8_t ip[IP_BYTES])
 {
     static const uint8_t v4[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
@@ -80,8 +69,8 @@ static void write_traffic(struct daemon *d, struct vi_writer *w, const struct en
     put_array_of(w, "traffic", n);
     for (unsigned i = 0; i < n; i++) {
         vi_open_map(w);
-        put_text(w, "from", mac_text(rows[i].from, mac));
-        put_text(w, "to", mac_text(rows[i].to, mac));
+        put_text(w, "from", mac_format(rows[i].from, mac));
+        put_text(w, "to", mac_format(rows[i].to, mac));
         put_uint(w, "frames", rows[i].frames);
         put_uint(w, "bytes", rows[i].bytes);
         vi_close(w);
@@ -96,7 +85,7 @@ static void write_place(struct daemon *d, struct vi_writer *w, const struct swit
     policy_rule_tag(&p->guest, tag);
     name = p->learned ? NULL : places_guest_name(d, tag);
     vi_open_map(w);
-    put_text(w, "mac", mac_text(p->mac, text));
+    put_text(w, "mac", mac_format(p->mac, text));
     put_text(w, "host", name_of(d, &p->peer));
     put_bool(w, "learned", p->learned);
     if (!p->learned) {
@@ -120,7 +109,7 @@ static void write_conflicts(struct daemon *d, struct vi_writer *w, const struct 
     put_array(w, "conflicts");
     while (switch_dispute_next(d->vswitch, &e->def.id, &pos, &c)) {
         vi_open_map(w);
-        put_text(w, "mac", mac_text(c.mac, mac));
+        put_text(w, "mac", mac_format(c.mac, mac));
         put_text(w, "stated_by", name_of(d, &c.peer));
         put_text(w, "has", name_of(d, &c.has));
         put_text(w, "decided", how[c.decided]);

@@ -24,7 +24,6 @@ void answers_name_ambiguous(struct rpc_call *call, const char *name, unsigned me
 void answers_switch_write_counters(struct daemon *d, struct vi_writer *w);
 void answers_switch_write_env(struct daemon *d, struct vi_writer *w, const struct env *e);
 /* Both write an address as a text. */
-void answers_write_mac(struct vi_writer *w, const uint8_t mac[6]);
 void answers_write_ip(struct vi_writer *w, const uint8_t ip[IP_BYTES]);
 
 /* env_paths.c */

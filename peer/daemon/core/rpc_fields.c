@@ -1,62 +1,9 @@
-/* Writes the fields of a result, and reads the parameters of a call. See rpc_fields.h. */
+/* Reads the parameters of a call. See rpc_fields.h. */
 #include "peer/daemon/core/rpc_fields.h"
 
 #include <string.h>
 
 #include "peer/base/err.h"
-
-/* ---- fields ---- */
-
-void put_id(struct vi_writer *w, const char *key, const struct vi_id *id)
-{
-    char text[VI_ID_TEXT];
-    put_text(w, key, vi_id_format(id, text));
-}
-
-void put_uuid(struct vi_writer *w, const char *key, const struct vi_id *id)
-{
-    char text[VI_UUID_TEXT];
-    put_text(w, key, vi_uuid_format(id, text));
-}
-
-void put_flag(struct vi_writer *w, const char *key, bool v)
-{
-    if (v)
-        put_bool(w, key, true);
-}
-
-void put_text_if_any(struct vi_writer *w, const char *key, const char *v)
-{
-    if (v && v[0])
-        put_text(w, key, v);
-}
-
-void put_map(struct vi_writer *w, const char *key)
-{
-    vi_write_str(w, key);
-    vi_open_map(w);
-}
-
-void put_array(struct vi_writer *w, const char *key)
-{
-    vi_write_str(w, key);
-    vi_open_array(w);
-}
-
-void put_array_of(struct vi_writer *w, const char *key, uint32_t n)
-{
-    vi_write_str(w, key);
-    vi_write_array(w, n);
-}
-
-void put_text_rows(struct vi_writer *w, const char *key, const char *first, size_t row, uint32_t n)
-{
-    put_array_of(w, key, n);
-    for (uint32_t i = 0; i < n; i++)
-        vi_write_str(w, first + i * row);
-}
-
-/* ---- parameters ---- */
 
 /* Of a key that is given twice, the last counts. */
 bool rpc_param(const struct rpc_call *call, const char *key, struct vi_reader *value)

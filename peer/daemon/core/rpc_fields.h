@@ -1,52 +1,11 @@
-/* Writes the named fields of a result, and reads the named parameters of a call. */
+/* Reads the named parameters of a call. peer/base/fields.h writes the fields of its result. */
 #ifndef PEER_RPC_WRITE_H
 #define PEER_RPC_WRITE_H
 
-#include "peer/base/wire.h"
+#include "peer/base/fields.h"
 #include "peer/daemon/core/rpc.h"
 
 #define DAEMON_COMMAND 200 /* bytes for a command that an answer suggests */
-
-static inline void put_text(struct vi_writer *w, const char *key, const char *v)
-{
-    vi_write_str(w, key);
-    vi_write_str(w, v);
-}
-
-static inline void put_uint(struct vi_writer *w, const char *key, uint64_t v)
-{
-    vi_write_str(w, key);
-    vi_write_uint(w, v);
-}
-
-static inline void put_number(struct vi_writer *w, const char *key, double v)
-{
-    vi_write_str(w, key);
-    vi_write_double(w, v);
-}
-
-static inline void put_bool(struct vi_writer *w, const char *key, bool v)
-{
-    vi_write_str(w, key);
-    vi_write_bool(w, v);
-}
-
-void put_id(struct vi_writer *w, const char *key, const struct vi_id *id);
-void put_uuid(struct vi_writer *w, const char *key, const struct vi_id *id);
-
-/* These leave the field out if the value is false, NULL or "". */
-void put_flag(struct vi_writer *w, const char *key, bool v);
-void put_text_if_any(struct vi_writer *w, const char *key, const char *v);
-
-/* These open the field's value, which has all that is written until vi_close(). */
-void put_map(struct vi_writer *w, const char *key);
-void put_array(struct vi_writer *w, const char *key);
-/* n values follow, and nothing is closed. */
-void put_array_of(struct vi_writer *w, const char *key, uint32_t n);
-/* The first n texts of an array such as `char name[8][64]`. */
-#define put_texts(w, key, texts, n)                                                                \
-    put_text_rows(w, key, (const char *)(texts), sizeof(texts)[0], n)
-void put_text_rows(struct vi_writer *w, const char *key, const char *first, size_t row, uint32_t n);
 
 /* These read a parameter that the method's row has checked. One that isn't given, or that this
  * method doesn't take, reads as "", 0 or false. */

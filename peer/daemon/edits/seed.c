@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/mac.h"
 #include "peer/daemon/provision/seed.h"
 
 #define ADVICE "Change it inside the guest first, and then add `--ignore-seed`"
@@ -39,7 +40,7 @@ bool draft_suits_seed(struct draft *t)
         return true;
 
     for (unsigned i = 0; i < n_seeded && i < was->n_vifs && i < next->n_vifs; i++) {
-        guest_mac_key(was->vifs[i].mac, mac);
+        mac_format(was->vifs[i].mac, mac);
         if (!guest_has_mac(next, was->vifs[i].mac))
             return draft_refuse(t, VI_EINVAL, t->next.bridge[i].line,
                                 "cloud-init has configured the network of %s only for the MAC "

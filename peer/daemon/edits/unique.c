@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/mac.h"
 #include "peer/daemon/remote/remote.h"
 #include "xen/storage_id.h"
 
@@ -30,7 +31,7 @@ static struct question of_mac(const struct draft *t, unsigned i)
 
     if (i >= t->next.is.n_vifs || guest_has_mac(&t->was, t->next.is.vifs[i].mac))
         return (struct question){0};
-    guest_mac_key(t->next.is.vifs[i].mac, q.key);
+    mac_format(t->next.is.vifs[i].mac, q.key);
     return q;
 }
 

@@ -10,6 +10,7 @@
 #include "peer/base/bytes.h"
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/base/mac.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/apart/apart.h"
 
@@ -165,17 +166,17 @@ vi_time ethernet_deadline(const struct daemon *d)
 static void said_conflict(struct daemon *d, const struct switch_effect *fx)
 {
     static const char *const text[] = {
-        "%s: %02x:%02x:%02x:%02x:%02x:%02x is claimed by %s, but is on %s, and neither proves a "
+        "%s: %s is claimed by %s, but is on %s, and neither proves a "
         "migration: it stays there. %s",
-        "%s: %02x:%02x:%02x:%02x:%02x:%02x is claimed by %s, which has itself given the guest "
+        "%s: %s is claimed by %s, which has itself given the guest "
         "away: it stays on %s",
-        "%s: %02x:%02x:%02x:%02x:%02x:%02x is now on %s, which has proved that the guest migrated "
+        "%s: %s is now on %s, which has proved that the guest migrated "
         "there from %s"};
     char peer[64], line[300];
     const struct env *e = envs_by_id(d, &fx->env);
     snprintf(peer, sizeof peer, "%s", net_member_name(d, &fx->peer));
-    snprintf(line, sizeof line, text[fx->decided], e ? e->def.name : "?", fx->mac[0], fx->mac[1],
-             fx->mac[2], fx->mac[3], fx->mac[4], fx->mac[5], peer, net_member_name(d, &fx->other),
+    snprintf(line, sizeof line, text[fx->decided], e ? e->def.name : "?", MAC_TEXT_OF(fx->mac),
+             peer, net_member_name(d, &fx->other),
              fx->same_guest ? "It is the same guest: end one of the two"
                             : "Give one of the guests another MAC address");
     if (fx->decided == SWITCH_UNDECIDED)

@@ -11,21 +11,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/file.h"
+
 #define LOOK_EVERY (2 * VI_MSEC)
 #define WAIT_MOST  (200 * VI_MSEC) /* the port that doesn't forward may be another guest's */
 #define FORWARDING '3'             /* BR_STATE_FORWARDING */
 
 static bool port_forwards(const char *bridge, const char *port)
 {
-    char path[96];
+    char path[96], state[2];
 
     snprintf(path, sizeof path, "/sys/class/net/%.15s/brif/%.15s/state", bridge, port);
-    FILE *f = fopen(path, "re");
-    if (!f)
-        return true;
-    bool forwards = fgetc(f) == FORWARDING;
-    fclose(f);
-    return forwards;
+    return !file_read_text(path, state, sizeof state) || state[0] == FORWARDING;
 }
 
 /* The kernel lets a port forward only a moment after it has got its carrier. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/mac.h"
 #include "peer/base/text.h"
 #include "peer/common/keeper/edited.h"
 #include "xen/storage_id.h"
@@ -145,7 +146,7 @@ static void write_interface(struct daemon *d, struct vi_writer *w, const struct 
     struct cfg_place place = {0};
     char mac[GUEST_KEY];
 
-    guest_mac_key(g->vifs[i].mac, mac);
+    mac_format(g->vifs[i].mac, mac);
     if (!set_place(&place, g->vifs[i].bridge))
         place_network(d, &g->vifs[i].environment, CONFIG_WITH_PATHS, &place);
 

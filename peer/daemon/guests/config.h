@@ -43,7 +43,6 @@ bool guests_has_file(struct daemon *d, const struct vi_id *guest);
 #define GUEST_KEY HV_NAME_MAX
 
 bool guest_has_mac(const struct hv_description *g, const uint8_t mac[6]);
-void guest_mac_key(const uint8_t mac[6], char out[GUEST_KEY]);
 /* Finds the guests that have this shared disk, or only those that write. False: it isn't shared. */
 bool guest_disk_key(const struct hv_disk *k, bool only_writers, char out[GUEST_KEY]);
 bool guest_has_key(const struct hv_description *g, const char *key);

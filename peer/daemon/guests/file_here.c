@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/mac.h"
 #include "peer/base/text.h"
 
 #define ADD(out, ...) (void)vi_text_add(out, HERE_SIZE, __VA_ARGS__)
@@ -109,8 +110,7 @@ static void add_vif(char *out, const uint8_t mac[6], const char *bridge,
     struct xl_piece rest = spec ? unquoted(*spec) : (struct xl_piece){"", 0}, word, key;
     char quote = spec ? spec->at[0] : '\'';
 
-    ADD(out, "    %cmac=%02x:%02x:%02x:%02x:%02x:%02x", quote, mac[0], mac[1], mac[2], mac[3],
-        mac[4], mac[5]);
+    ADD(out, "    %cmac=%s", quote, MAC_TEXT_OF(mac));
     if (bridge[0])
         ADD(out, ",bridge=%s", bridge);
     while (next_word(&rest, ",", &word)) {

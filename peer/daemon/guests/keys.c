@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/mac.h"
 #include "xen/storage_id.h"
 
 bool guest_has_mac(const struct hv_description *g, const uint8_t mac[6])
@@ -12,12 +13,6 @@ bool guest_has_mac(const struct hv_description *g, const uint8_t mac[6])
         if (!memcmp(g->vifs[i].mac, mac, sizeof g->vifs[i].mac))
             return true;
     return false;
-}
-
-void guest_mac_key(const uint8_t mac[6], char out[GUEST_KEY])
-{
-    snprintf(out, GUEST_KEY, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3],
-             mac[4], mac[5]);
 }
 
 bool guest_disk_key(const struct hv_disk *k, bool only_writers, char out[GUEST_KEY])
@@ -38,7 +33,7 @@ bool guest_has_key(const struct hv_description *g, const char *key)
     char own[GUEST_KEY];
 
     for (unsigned i = 0; i < g->n_vifs; i++) {
-        guest_mac_key(g->vifs[i].mac, own);
+        mac_format(g->vifs[i].mac, own);
         if (!strcmp(own, key))
             return true;
     }

@@ -20,6 +20,7 @@
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/base/mac.h"
 #include "peer/daemon/handover/standoff.h"
 
 #define NEW_FOR    60000           /* milliseconds */
@@ -478,10 +479,9 @@ static void warn_of(struct daemon *d, const struct host_copy *c, const struct hv
                     g->name, host, d->me.name, typed, others);
     else if (!vi_id_equal(&c->guest, &c->original))
         daemon_warn(d, WARN_MAC,
-                    "%s on %s is paused, because it has the MAC %02x:%02x:%02x:%02x:%02x:%02x of "
+                    "%s on %s is paused, because it has the MAC %s of "
                     "%s on %s: give it another `mac=` in its configuration, and start it again%s",
-                    g->name, d->me.name, c->mac[0], c->mac[1], c->mac[2], c->mac[3], c->mac[4],
-                    c->mac[5], c->name, host, others);
+                    g->name, d->me.name, MAC_TEXT_OF(c->mac), c->name, host, others);
     else if (cf && cf->silent)
         daemon_warn(d, WARN_MAC,
                     "%s on %s is paused, because it is a copy of %s on %s. That host doesn't say "

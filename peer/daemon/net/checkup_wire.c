@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/fields.h"
 #include "peer/base/wire.h"
 #include "peer/daemon/net/checkup.h"
 
@@ -11,16 +12,12 @@ size_t checkup_write(const struct checkup *c, uint8_t out[CHECKUP_ANSWER_MAX])
     struct vi_writer w;
     vi_writer_init(&w, out, CHECKUP_ANSWER_MAX);
     vi_open_map(&w);
-    vi_write_str(&w, "version");
-    vi_write_str(&w, c->version);
+    put_text(&w, "version", c->version);
     vi_write_str(&w, "wall");
     vi_write_int(&w, c->wall);
-    vi_write_str(&w, "mtu");
-    vi_write_uint(&w, c->mtu);
-    vi_write_str(&w, "to");
-    vi_write_str(&w, c->to.family ? mesh_addr_format(&c->to, to) : "");
-    vi_write_str(&w, "tcp");
-    vi_write_uint(&w, c->tcp);
+    put_uint(&w, "mtu", c->mtu);
+    put_text(&w, "to", c->to.family ? mesh_addr_format(&c->to, to) : "");
+    put_uint(&w, "tcp", c->tcp);
     vi_close(&w);
     return w.len;
 }

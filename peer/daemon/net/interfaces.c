@@ -6,6 +6,7 @@
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -31,16 +32,9 @@ static bool exists(const char *sys, const char *name, const char *what)
 static bool leads_out(const char *sys, const char *port)
 {
     char path[PATH];
-    struct dirent *e;
-    bool out = exists(sys, port, "device");
-    DIR *dir;
+
     snprintf(path, sizeof path, "%s/%s", sys, port);
-    dir = out ? NULL : opendir(path);
-    while (dir && !out && (e = readdir(dir)))
-        out = !strncmp(e->d_name, "lower_", 6);
-    if (dir)
-        closedir(dir);
-    return out;
+    return exists(sys, port, "device") || file_count(path, "lower_*", NULL, 0);
 }
 
 static bool inner_bridge(const char *sys, const char *name)
@@ -119,16 +113,10 @@ static bool unstable(const struct mesh_addr *a)
 {
     char line[128], ip[33];
     unsigned flags;
-    bool is = false;
-    FILE *f = fopen("/proc/self/net/if_inet6", "re");
-    for (unsigned i = 0; i < 16; i++)
-        snprintf(ip + 2UL * i, 3, "%02x", a->ip[i]);
-    while (f && !is && fgets(line, sizeof line, f))
-        is = !strncmp(line, ip, 32) && sscanf(line + 32, "%*x %*x %*x %x", &flags) == 1 &&
-             (flags & UNSTABLE);
-    if (f)
-        fclose(f);
-    return is;
+
+    sodium_bin2hex(ip, sizeof ip, a->ip, 16);
+    return file_find_line("/proc/self/net/if_inet6", ip, line, sizeof line) &&
+           sscanf(line, "%*s %*x %*x %*x %x", &flags) == 1 && (flags & UNSTABLE);
 }
 
 static bool link_local(const struct mesh_addr *a)

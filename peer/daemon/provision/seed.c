@@ -11,6 +11,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/codec.h"
+#include "peer/base/mac.h"
 #include "peer/base/text.h"
 #include "peer/daemon/provision/input/input.h"
 
@@ -112,11 +113,9 @@ static json_t *network_config(const struct seed_template *t, const struct hv_des
     json_t *cards = json_array();
 
     for (unsigned i = 0; i < d->n_vifs; i++) {
-        const uint8_t *m = d->vifs[i].mac;
         char name[16], mac[18];
         snprintf(name, sizeof name, "eth%u", i);
-        snprintf(mac, sizeof mac, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4],
-                 m[5]);
+        mac_format(d->vifs[i].mac, mac);
         json_array_append_new(cards,
                               json_pack("{s:s, s:s, s:s, s:[o]}", "type", "physical", "name", name,
                                         "mac_address", mac, "subnets", subnet(t, d, i)));

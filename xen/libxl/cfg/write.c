@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/mac.h"
 #include "peer/base/text.h"
 #include "xen/storage_id.h"
 
@@ -266,9 +267,8 @@ static void add_disk(char *out, const struct cfg_guest *g, unsigned i)
 
 static void add_vif(char *out, const struct cfg_guest *g, unsigned i)
 {
-    const uint8_t *m = g->is.vifs[i].mac;
 
-    ADD(out, "    \"mac=%02x:%02x:%02x:%02x:%02x:%02x,bridge=", m[0], m[1], m[2], m[3], m[4], m[5]);
+    ADD(out, "    \"mac=%s,bridge=", MAC_TEXT_OF(g->is.vifs[i].mac));
     add_escaped(out, g->bridge[i].text);
     add_pairs(out, g->is.options, (struct cfg_device){"nics", "vif", .number = i});
     ADD(out, "\",");

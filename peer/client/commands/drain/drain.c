@@ -140,8 +140,8 @@ static unsigned advise_on_migrations(const msgpack_object *guests)
     unsigned n = 0;
 
     for (const msgpack_object *g = NULL; cli_each(guests, &g);)
-        if (strstr(cli_text(g, "why"), PHRASE_MIGRATION_HANGS) && !n++)
-            fprintf(stderr, "%s: %s\n", cli_text(g, "name"), cli_text(g, "why"));
+        if (strstr(cli_text(g, "why_here"), PHRASE_MIGRATION_HANGS) && !n++)
+            fprintf(stderr, "%s: %s\n", cli_text(g, "name"), cli_text(g, "why_here"));
     return n;
 }
 

@@ -8,6 +8,7 @@
 #include "peer/base/array.h"
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/env/settings.h"
 
@@ -597,21 +598,15 @@ int cli_env_again(struct cli_client *c, const struct args *a, const struct envfi
 static int read_file(const char *path, struct envfile *f)
 {
     char *text = malloc(ENVFILE_MAX + 1), why[400] = "";
-    FILE *in = strcmp(path, "-") ? fopen(path, "re") : stdin;
-    size_t len = 0;
-    if (!in || !text) {
-        snprintf(why, sizeof why, "%s: %s", path, strerror(errno));
+    ssize_t len = text ? file_read_input(path, text, ENVFILE_MAX + 1) : -1;
+
+    if (len < 0) {
+        snprintf(why, sizeof why, "%s: %s", path,
+                 errno == EISDIR ? "that is a folder; name a file" : strerror(errno));
     } else {
-        len = fread(text, 1, ENVFILE_MAX + 1, in);
-        if (ferror(in))
-            snprintf(why, sizeof why, "%s: %s", path,
-                     errno == EISDIR ? "that is a folder; name a file" : strerror(errno));
-        else
-            (void)envfile_parse(f, text, len, path, why, sizeof why);
-        envfile_warn(text, len, path, stderr);
+        (void)envfile_parse(f, text, (size_t)len, path, why, sizeof why);
+        envfile_warn(text, (size_t)len, path, stderr);
     }
-    if (in && in != stdin)
-        fclose(in);
     free(text);
     return why[0] ? cli_usage("%s", why) : cli_env_read_seed(f, path);
 }

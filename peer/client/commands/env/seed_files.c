@@ -3,9 +3,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include <zlib.h>
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
@@ -33,27 +31,20 @@ static void find(const char *name, const char *beside, char *path, size_t cap)
         snprintf(path, cap, "%s", name);
 }
 
-/* cloud-init reads user data that gzip has compressed. The peer needs the text to check it. */
-static bool gunzip(struct text *t)
+/* cloud-init reads user data that gzip has compressed, and the peer needs the text to check it.
+ * zlib passes other files on as they are. Returns its status. */
+static int read_unpacked(const char *path, struct text *t)
 {
-    int in = memfd_create("gzip", MFD_CLOEXEC), out[2], status = -1;
+    gzFile in = gzopen(path, "re");
+    if (!in)
+        return Z_ERRNO;
 
-    if (in >= 0 && file_write_all_at(in, t->bytes, t->len, 0) && !pipe2(out, O_CLOEXEC)) {
-        pid_t pid = fork();
-        if (pid == 0) {
-            if (dup2(in, 0) == 0 && dup2(out[1], 1) == 1 && !close(2))
-                execlp("gzip", "gzip", "-d", (char *)NULL);
-            _exit(1);
-        }
-        close(out[1]);
-        t->len = file_read(out[0], t->bytes, FILE_MOST + 1);
-        close(out[0]);
-        if (pid > 0)
-            (void)waitpid(pid, &status, 0);
-    }
-    if (in >= 0)
-        close(in);
-    return status == 0 || t->len > FILE_MOST;
+    int status, len = gzread(in, t->bytes, FILE_MOST + 1), cause = errno;
+    (void)gzerror(in, &status);
+    (void)gzclose(in);
+    errno = cause;
+    t->len = len > 0 ? (size_t)len : 0;
+    return status;
 }
 
 /* Editors on Windows begin a file with it. */
@@ -72,14 +63,10 @@ static int add_text(const char *key, const char *name, const char *beside, char 
     struct text t;
 
     find(name, beside, path, sizeof path);
-    FILE *in = fopen(path, "re");
-    t.len = in ? fread(t.bytes, 1, FILE_MOST + 1, in) : 0;
-    int failure = !in || ferror(in) ? errno : 0;
-    if (in)
-        fclose(in);
-    if (failure)
-        return cli_usage("the file `%s` for `%s` can't be read: %s", path, key, strerror(failure));
-    if (t.len > 2 && !memcmp(t.bytes, "\x1f\x8b", 2) && !gunzip(&t))
+    int status = read_unpacked(path, &t);
+    if (status == Z_ERRNO)
+        return cli_usage("the file `%s` for `%s` can't be read: %s", path, key, strerror(errno));
+    if (status != Z_OK)
         return cli_usage("gzip can't unpack the file `%s` for `%s`: is it cut short?", path, key);
 
     t.bytes[t.len] = '\0';

@@ -41,21 +41,16 @@ int cli_send_text(struct cli_client *c, const char *text, struct cli_long_text *
 
 int cli_config_read(struct cli_guest_config *g, const char *path)
 {
-    bool is_input = !strcmp(path, "-");
-    FILE *f = is_input ? stdin : fopen(path, "re");
-    size_t len = f ? fread(g->text, 1, sizeof g->text, f) : 0;
+    g->source = strcmp(path, "-") ? path : "standard input";
 
-    g->source = is_input ? "standard input" : path;
-    int err = !f || ferror(f) ? cli_fail("%s: %s", g->source, strerror(errno)) : 0;
-    if (f && !is_input)
-        fclose(f);
-    if (err)
-        return err;
+    ssize_t len = file_read_input(path, g->text, sizeof g->text);
+    if (len < 0)
+        return cli_fail("%s: %s", g->source, strerror(errno));
     if (len > HV_FILE_MAX)
         return cli_fail("%s has more than %d bytes: remove some comments", g->source, HV_FILE_MAX);
 
     g->text[len] = '\0';
-    if (strlen(g->text) != len || !vi_text_is_utf8(g->text))
+    if (strlen(g->text) != (size_t)len || !vi_text_is_utf8(g->text))
         return cli_fail("%s " VI_NOT_UTF8, g->source);
     return 0;
 }

@@ -94,18 +94,10 @@ static int open_module(const char *modules, const struct driver *d)
 
 static bool is_built_in(const char *modules, const struct driver *d)
 {
-    char path[PATH_MAX], line[PATH_MAX];
-    bool found = false;
+    char path[PATH_MAX];
 
     snprintf(path, sizeof path, "%s/modules.builtin", modules);
-    FILE *list = fopen(path, "re");
-    if (!list)
-        return false;
-
-    while (!found && fgets(line, sizeof line, list))
-        found = !strncmp(line, d->path, strlen(d->path));
-    fclose(list);
-    return found;
+    return file_has(path, d->path);
 }
 
 /* Not every kernel can decompress its own modules. Returns the size, or 0. */

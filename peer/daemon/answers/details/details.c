@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "peer/base/amount.h"
+#include "peer/base/mac.h"
 #include "peer/daemon/remote/remote.h"
 
 #define GUESTS_MOST    16384 /* of all hosts together, so that the answer fits */
@@ -78,7 +79,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
 
     put_array_of(w, "macs", g->n_vifs);
     for (unsigned i = 0; i < g->n_vifs; i++)
-        answers_write_mac(w, g->vifs[i].mac);
+        vi_write_str(w, MAC_TEXT_OF(g->vifs[i].mac));
     write_addresses(d, w, g);
     vi_close(w);
 }
