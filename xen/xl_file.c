@@ -104,6 +104,19 @@ bool xl_piece_is(struct xl_piece p, const char *word)
 
 /* ---- whose it is ---- */
 
+bool xl_pieces_equal(struct xl_piece a, struct xl_piece b)
+{
+    return a.len == b.len && !memcmp(a.at, b.at, a.len);
+}
+
+struct xl_piece xl_file_written(const char *text, struct xl_piece key)
+{
+    for (struct xl_statement s; xl_file_next(&text, &s);)
+        if (xl_pieces_equal(s.key, key))
+            return s.value;
+    return (struct xl_piece){"", 0};
+}
+
 bool xl_file_value(const char *text, const char *key, struct xl_piece *out)
 {
     struct xl_statement s;

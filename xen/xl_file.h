@@ -45,6 +45,9 @@ bool xl_file_next(const char **text, struct xl_statement *s);
 /* Takes the next string off a value. `quoted` has its quotation marks, and escapes as they are. */
 bool xl_file_string(struct xl_piece *value, struct xl_piece *quoted);
 bool xl_piece_is(struct xl_piece p, const char *word);
+bool xl_pieces_equal(struct xl_piece a, struct xl_piece b);
+/* The value of the key's first statement, as it is written. It is empty if there is none. */
+struct xl_piece xl_file_written(const char *text, struct xl_piece key);
 /* The last assignment counts. `out` is empty if that isn't a plain string. False: there is none. */
 bool xl_file_value(const char *text, const char *key, struct xl_piece *out);
 

@@ -61,9 +61,9 @@ struct cli_client {
     bool knows_change, has_changed; /* see changed.h */
     /* A call of one of these methods is only sent, and returns CLI_SENT. Making it again gets its
      * answer. So one command can have work under way on several connections. */
-    const char *ahead;             /* their names, with blanks between them; may be NULL */
-    const char *sent;              /* the method of that call; NULL: there is none */
-    const struct cli_param *login; /* for an owner: each connection begins with `owner.login` */
+    const char *ahead;         /* their names, with blanks between them; may be NULL */
+    const char *sent;          /* the method of that call; NULL: there is none */
+    const struct param *login; /* for an owner: each connection begins with `owner.login` */
 };
 
 /* Connects with the first call, so that a wrong argument is found without a peer. */

@@ -15,11 +15,6 @@ struct listing {
     unsigned n;
 };
 
-static bool is_equal(struct xl_piece a, struct xl_piece b)
-{
-    return a.len == b.len && !memcmp(a.at, b.at, a.len);
-}
-
 static bool contains(struct xl_piece p, const char *word)
 {
     return memmem(p.at, p.len, word, strlen(word)) != NULL;
@@ -96,7 +91,7 @@ static void compare(struct listing *l, struct xl_piece key, struct xl_piece old,
     const struct xl_piece hidden = {HIDDEN, strlen(HIDDEN)};
     bool is_secret =
         contains(key, "passwd") || contains(old, "passwd=") || contains(new, "passwd=");
-    if (is_equal(old, new))
+    if (xl_pieces_equal(old, new))
         return;
 
     l->n++;
@@ -151,14 +146,6 @@ static void compare_setting(struct listing *l, struct xl_piece key, struct xl_pi
     }
 }
 
-static struct xl_piece value_of(const char *text, struct xl_piece key)
-{
-    for (struct xl_statement s; xl_file_next(&text, &s);)
-        if (is_equal(s.key, key))
-            return s.value;
-    return NOTHING;
-}
-
 /* An edit takes a guest from `xl`, even if it changes no setting. */
 static void write_change_of_keeper(struct vi_writer *w)
 {
@@ -183,9 +170,9 @@ void draft_write_differences(const struct draft *t, struct vi_writer *w)
 
     put_array(w, "differences");
     for (const char *text = after; xl_file_next(&text, &s);)
-        compare_setting(&l, s.key, value_of(before, s.key), s.value);
+        compare_setting(&l, s.key, xl_file_written(before, s.key), s.value);
     for (const char *text = before; xl_file_next(&text, &s);)
-        if (!value_of(after, s.key).len)
+        if (!xl_file_written(after, s.key).len)
             compare_setting(&l, s.key, s.value, NOTHING);
     if (t->is_of_xl)
         write_change_of_keeper(w);

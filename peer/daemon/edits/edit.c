@@ -66,20 +66,6 @@ void edits_do_config(struct daemon *d, struct rpc_call *call)
 
 /* ---- the answer ---- */
 
-static bool is_same(struct xl_piece a, struct xl_piece b)
-{
-    return a.len == b.len && !memcmp(a.at, b.at, a.len);
-}
-
-/* Its value is empty if the text lacks the setting. */
-static struct xl_piece value_in(const char *text, struct xl_piece key)
-{
-    for (struct xl_statement s; xl_file_next(&text, &s);)
-        if (is_same(s.key, key))
-            return s.value;
-    return (struct xl_piece){"", 0};
-}
-
 /* Returns how many settings differ, and writes their names unless w is NULL. */
 static unsigned list_changes(const struct draft *t, struct vi_writer *w)
 {
@@ -88,8 +74,9 @@ static unsigned list_changes(const struct draft *t, struct vi_writer *w)
 
     for (unsigned of_removed = 0; of_removed <= 1; of_removed++)
         for (const char *text = of_removed ? t->before : t->after; xl_file_next(&text, &s);) {
-            bool differs = of_removed ? !value_in(t->after, s.key).len
-                                      : !is_same(s.value, value_in(t->before, s.key));
+            bool differs = of_removed
+                               ? !xl_file_written(t->after, s.key).len
+                               : !xl_pieces_equal(s.value, xl_file_written(t->before, s.key));
             n += differs;
             if (differs && w)
                 vi_write_strn(w, s.key.at, s.key.len);

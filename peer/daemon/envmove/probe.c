@@ -40,11 +40,6 @@ int envmove_link_told(struct daemon *d, const uint8_t *body, size_t len)
     return 0;
 }
 
-static void on_told(void *arg, int err, const uint8_t *body, size_t len)
-{
-    (void)arg, (void)err, (void)body, (void)len; /* it can measure by itself */
-}
-
 void envmove_link_measured(struct daemon *d, const struct vi_id *host, uint32_t kb_s)
 {
     const struct vi_id *representative = federation_representative(d);
@@ -59,8 +54,8 @@ void envmove_link_measured(struct daemon *d, const struct vi_id *host, uint32_t 
     memcpy(told, domain.b, VI_ID_SIZE);
     put_be(told + VI_ID_SIZE, 4, kb_s);
     if (representative && !federation_represents(d))
-        (void)calls_ask(d->calls, daemon_now(), representative, CALL_LINK, told, sizeof told,
-                        on_told, NULL);
+        (void)calls_ask(d->calls, daemon_now(), representative, CALL_LINK, told, sizeof told, NULL,
+                        NULL);
 }
 
 /* ---- both ends of a probe ---- */

@@ -332,7 +332,8 @@ static void end_call(struct open_call *o, int err, const uint8_t *answer, size_t
     struct body *b = o->body; /* the callback may use `o` for its next question */
 
     o->used = false;
-    o->done(o->done_arg, err, answer, len);
+    if (o->done)
+        o->done(o->done_arg, err, answer, len);
     body_free(b);
 }
 

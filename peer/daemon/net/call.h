@@ -108,7 +108,7 @@ struct calls *calls_new(const struct call_hooks *hooks, struct vi_rng *rng);
 /* Drops open questions without calling their callbacks. */
 void calls_free(struct calls *c);
 /* Asks a peer. Returns 0, VI_EFULL, VI_ENOMEM or VI_EINVAL (body is too long). After 0, done is
- * called exactly once, and never before this function returns. */
+ * called exactly once unless it is NULL, and never before this function returns. */
 int calls_ask(struct calls *c, vi_time now, const struct vi_id *peer, unsigned method,
               const uint8_t *body, size_t len, call_done *done, void *done_arg);
 bool calls_full(const struct calls *c);

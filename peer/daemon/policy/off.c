@@ -343,11 +343,6 @@ static void ask_loads(struct daemon *d, struct errand *e, const struct kept_gues
         wait_for(e, LOOK_AGAIN);
 }
 
-static void on_told(void *arg, int err, const uint8_t *body, size_t len)
-{
-    (void)arg, (void)err, (void)body, (void)len; /* if it is lost, the offer is refused */
-}
-
 static void offer_to_named(struct daemon *d, struct errand *e, const struct kept_guest *g)
 {
     char rule[POLICY_RULE_TEXT], why[POLICY_RULE_TEXT + 40];
@@ -359,7 +354,7 @@ static void offer_to_named(struct daemon *d, struct errand *e, const struct kept
 
     if (e->force) /* the offer follows only after another question's answer */
         (void)calls_ask(d->calls, daemon_now(), &e->peer, CALL_TAKE_IN, e->guest.b, VI_ID_SIZE,
-                        on_told, NULL);
+                        NULL, NULL);
     offer(d, e);
 }
 
@@ -375,8 +370,7 @@ static void send_when_ready(struct daemon *d, vi_time now, struct errand *e,
 
     if (is_known && !net_is_member(d, &e->peer) && !net_foreign(d, &e->peer, &c)) {
         is_known = false; /* until a question has opened a session */
-        (void)calls_ask(d->calls, now, &e->peer, CALL_OFFERS, (const uint8_t *)"", 0, on_told,
-                        NULL);
+        (void)calls_ask(d->calls, now, &e->peer, CALL_OFFERS, (const uint8_t *)"", 0, NULL, NULL);
     }
     for (const struct errand *o = d->orders->errands; o < d->orders->errands + ERRANDS; o++)
         sending += o->state == ERRAND_OFFERS;

@@ -36,23 +36,18 @@ void replica_read_answer(struct daemon *d, const struct vi_id *from, int err, co
     snprintf(a->why, sizeof a->why, "%s %s", net_member_name(d, from), words_for(err));
 }
 
-static void ignore_answer(void *arg, int err, const uint8_t *body, size_t len)
-{
-    (void)arg, (void)err, (void)body, (void)len;
-}
-
 int replica_ask(struct daemon *d, const struct vi_id *host, const struct replica_question *q,
                 call_done *done, void *arg)
 {
     uint8_t body[CALL_BODY_MAX], answer[CALL_BODY_MAX];
     size_t len = codec_encode_fitting(&replica_question_codec, q, body, sizeof body);
 
-    done = done ? done : ignore_answer;
     if (!vi_id_equal(host, &d->me.id))
         return calls_ask(d->calls, daemon_now(), host, CALL_REPLICA, body, len, done, arg);
 
     int n = replicas_answer(d, host, body, len, answer);
-    done(arg, n < 0 ? n : 0, answer, (size_t)n);
+    if (done)
+        done(arg, n < 0 ? n : 0, answer, (size_t)n);
     return 0;
 }
 

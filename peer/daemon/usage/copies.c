@@ -105,11 +105,6 @@ static void copy_others(struct daemon *d, vi_time now)
 }
 
 /* Without an answer, the holder's next round makes the copy. */
-static void on_asked(void *arg, int err, const uint8_t *body, size_t len)
-{
-    (void)arg, (void)err, (void)body, (void)len;
-}
-
 static void ask_to_be_copied(struct daemon *d, vi_time now)
 {
     const struct usage_question q = {.subject = USAGE_COPY_ME};
@@ -118,7 +113,7 @@ static void ask_to_be_copied(struct daemon *d, vi_time now)
     size_t len = codec_encode_fitting(&usage_question_codec, &q, b, sizeof b);
 
     for (unsigned i = 0; i < HOLDERS && step_in_ring(d, -1, &holder); i++)
-        (void)calls_ask(d->calls, now, &holder, CALL_USAGE, b, len, on_asked, NULL);
+        (void)calls_ask(d->calls, now, &holder, CALL_USAGE, b, len, NULL, NULL);
 }
 
 void usage_turn(struct daemon *d, vi_time now)

@@ -10,6 +10,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/client/commands/backup/tar.h"
 
 #define CHUNK         65536

@@ -62,14 +62,11 @@ static bool choose(struct selftest *t, unsigned *left_out)
 
 static bool dom0_has_all(const json_t *status)
 {
-    const json_t *warnings = json_object_get(status, "warnings");
+    const json_t *findings = json_object_get(status, "findings");
 
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        const char *warning = json_string_value(json_array_get(warnings, i));
-
-        if (warning && strstr(warning, "dom0_mem="))
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        if (!strcmp(selftest_text(json_array_get(findings, i), "check"), "dom0"))
             return true;
-    }
     return false;
 }
 

@@ -2,6 +2,8 @@
  * todo, drain. */
 #include "tests/unit/peer/client/cli/cli_server.h"
 
+#include "peer/base/phrases.h"
+
 static const char history[] = "{'host': 'north',"
                               " 'kept': {'records': 9,"
                               "          'since': 999999999},"
@@ -306,6 +308,22 @@ static void test_drain_in_vain(void **unused)
               "undrain`.\n");
 }
 
+static void hanging(const char *method, uint64_t id, struct vi_writer *w)
+{
+    (void)method;
+    response(w, id);
+    value(w, "{'host': 'south', 'draining': true, 'stuck': true, 'guests_here': 1,"
+             " 'guests': [{'name': 'web', 'why_here': '" PHRASE_MIGRATION_HANGS "'}]}");
+}
+
+/* Room elsewhere wouldn't help, so nothing is planned. */
+static void test_drain_behind_a_migration(void **unused)
+{
+    (void)unused;
+    assert_int_equal(run("drain south --wait", hanging), CLI_FAILED);
+    says(err, "\nweb: " PHRASE_MIGRATION_HANGS "\nThe draining goes on");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_history),
@@ -314,6 +332,7 @@ int main(void)
                                        cmocka_unit_test(test_explain),
                                        cmocka_unit_test(test_todo),
                                        cmocka_unit_test(test_drain),
-                                       cmocka_unit_test(test_drain_in_vain)};
+                                       cmocka_unit_test(test_drain_in_vain),
+                                       cmocka_unit_test(test_drain_behind_a_migration)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
