@@ -286,8 +286,6 @@ int gossip_put_record(struct gossip *g, vi_time now, unsigned kind, const struct
  * dropped. */
 const struct gossip_effect *gossip_effect(struct gossip *g);
 vi_time gossip_deadline(const struct gossip *g);
-/* For tests: returns the invariant that is broken, as a sentence, or NULL if all hold. */
-const char *gossip_broken(const struct gossip *g);
 
 /* ---- for display and for the other cores' owners --------------------------------------------- */
 
@@ -358,26 +356,13 @@ bool gossip_record_get(const struct gossip *g, uint8_t kind, const struct vi_id 
  */
 void gossip_record_drop(struct gossip *g, uint8_t kind, const struct vi_id *key);
 
-#define GOSSIP_COUNTERS(X)                                                                         \
-    X(tx)                                                                                          \
-    X(tx_bytes)                                                                                    \
-    X(tx_store_bytes)                                                                              \
-    X(rx)                                                                                          \
-    X(rx_bytes)                                                                                    \
-    X(rx_malformed)                                                                                \
-    X(rx_version)                                                                                  \
-    X(rx_unknown)                                                                                  \
-    X(rx_forged)                                                                                   \
-    X(rx_stale)                                                                                    \
-    X(probes)                                                                                      \
-    X(probes_failed) X(indirect) X(relays) X(relays_full) X(suspected) X(refuted) X(died)          \
-        X(self_accused) X(aside) X(guard_lag) X(guard_silence) X(syncs) X(syncs_different)         \
-            X(records_refused) X(records_full) X(members_full) X(seeds_full) X(sends_dropped)      \
-                X(no_memory)
 struct gossip_counters {
-#define X(name) uint64_t name;
-    GOSSIP_COUNTERS(X)
-#undef X
+    uint64_t tx, tx_bytes, tx_store_bytes, sends_dropped;
+    uint64_t rx, rx_bytes, rx_malformed, rx_version, rx_unknown, rx_forged, rx_stale;
+    uint64_t probes, probes_failed, indirect, relays, relays_full;
+    uint64_t suspected, refuted, died, self_accused, aside, guard_lag, guard_silence;
+    uint64_t syncs, syncs_different, records_refused;
+    uint64_t records_full, members_full, seeds_full, no_memory;
 };
 const struct gossip_counters *gossip_counters(const struct gossip *g);
 

@@ -321,8 +321,6 @@ int mesh_step(struct mesh *m, vi_time now, const struct mesh_event *ev);
  * never dropped. */
 const struct mesh_effect *mesh_effect(struct mesh *m);
 vi_time mesh_deadline(const struct mesh *m);
-/* For tests: returns the invariant that is broken, as a sentence, or NULL if all hold. */
-const char *mesh_broken(const struct mesh *m);
 
 /* Call this when the wall clock was set, with the new difference between wall clock and `now`. */
 void mesh_set_wall(struct mesh *m, vi_time wall_minus_now);
@@ -388,28 +386,18 @@ bool mesh_behind_nat(const struct mesh *m);
  * four Diffie-Hellman operations and six signature checks each. Under a flood of first messages
  * with a valid mac1 that is at most load_threshold in the first second. After that only sources
  * that have proved their address get so far, each at most source_limit times per second. */
-#define MESH_COUNTERS(X)                                                                           \
-    X(rx_garbage)                                                                                  \
-    X(rx_version)                                                                                  \
-    X(rx_mac1)                                                                                     \
-    X(rx_cookie_asked)                                                                             \
-    X(rx_cookie_bad)                                                                               \
-    X(rx_source_limit)                                                                             \
-    X(rx_handshake_bad)                                                                            \
-    X(rx_cert_bad) X(rx_cert_expired) X(rx_refused) X(rx_stale_init) X(rx_simultaneous)            \
-        X(rx_response_unknown) X(rx_unknown_index) X(rx_too_old_session) X(rx_replay) X(rx_auth)   \
-            X(rx_channel) X(rx_hint_bad) X(rx_wrong_peer) X(rx_no_token) X(rx_to_self)             \
-                X(init_computed) X(response_computed) X(tx_queue_full) X(tx_gave_up)               \
-                    X(tx_session_spent) X(peers_full) X(admissions_full) X(effects_full)           \
-                        X(no_memory) X(handshakes_started) X(handshakes_done) X(rekeys) X(roamed)  \
-                            X(hints_sent) X(hints_heeded) X(control_tx) X(control_rx) X(relay_tx)  \
-                                X(relay_rx) X(relay_tx_lost) X(relayed) X(relayed_bytes)           \
-                                    X(relay_refused) X(relay_limited) X(relay_full) X(probes_sent) \
-                                        X(probes_answered) X(paths_lost) X(paths_direct)
 struct mesh_counters {
-#define X(name) uint64_t name;
-    MESH_COUNTERS(X)
-#undef X
+    uint64_t rx_garbage, rx_version, rx_mac1, rx_cookie_asked, rx_cookie_bad, rx_source_limit;
+    uint64_t rx_handshake_bad, rx_cert_bad, rx_cert_expired, rx_refused, rx_stale_init;
+    uint64_t rx_simultaneous, rx_response_unknown, rx_wrong_peer, rx_no_token, rx_to_self;
+    uint64_t rx_unknown_index, rx_too_old_session, rx_replay, rx_auth, rx_channel, rx_hint_bad;
+    uint64_t tx_queue_full, tx_gave_up, tx_session_spent;
+    uint64_t peers_full, admissions_full, effects_full, no_memory;
+    uint64_t init_computed, response_computed, handshakes_started, handshakes_done, rekeys;
+    uint64_t roamed, hints_sent, hints_heeded, control_tx, control_rx;
+    uint64_t relay_tx, relay_rx, relay_tx_lost;
+    uint64_t relayed, relayed_bytes, relay_refused, relay_limited, relay_full;
+    uint64_t probes_sent, probes_answered, paths_lost, paths_direct;
 };
 const struct mesh_counters *mesh_counters(const struct mesh *m);
 

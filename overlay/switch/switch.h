@@ -311,8 +311,6 @@ void switch_step(struct vswitch *s, vi_time now, const struct switch_event *ev);
  * the newest. */
 const struct switch_effect *switch_effect(struct vswitch *s);
 vi_time switch_deadline(const struct vswitch *s);
-/* For tests: returns the invariant that is broken, as a sentence, or NULL if all hold. */
-const char *switch_broken(const struct vswitch *s);
 
 /* Does this MAC address belong to another host as far as we know, even if a guest here has it too?
  * Then `peer` is set to that host. */

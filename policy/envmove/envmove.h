@@ -313,9 +313,6 @@ int envmoves_step(struct envmoves *s, vi_time now, const struct envmove_event *e
  * counts as failed. */
 const struct envmove_effect *envmoves_effect(struct envmoves *s);
 vi_time envmoves_deadline(const struct envmoves *s);
-/* For tests, after any step: returns the invariant that is broken, as a sentence, or NULL if all
- * hold. */
-const char *envmoves_broken(const struct envmoves *s);
 
 /* ---- queries --------------------------------------------------------------------------------- */
 

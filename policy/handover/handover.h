@@ -302,9 +302,6 @@ void handovers_set_boot(struct handovers *h, const struct vi_id *boot);
 int handovers_step(struct handovers *h, vi_time now, const struct handover_event *ev);
 const struct handover_effect *handovers_effect(struct handovers *h);
 vi_time handovers_deadline(const struct handovers *h);
-/* For tests, after any step: returns the invariant that is broken, as a sentence, or NULL if all
- * hold. */
-const char *handovers_broken(const struct handovers *h);
 
 /* ---- queries ---- */
 

@@ -374,9 +374,6 @@ void policy_hurry(struct policy *p, vi_time now);
 /* Do programs wait for memory that other guests are giving up? Then each new figure of the host is
  * worth a POLICY_EV_REPORTED. */
 bool policy_awaits_memory(const struct policy *p);
-/* For tests, after any step: returns the invariant that is broken, as a sentence, or NULL if all
- * hold. */
-const char *policy_broken(const struct policy *p);
 /* An operator wants the host empty: every guest that can migrate does (policy/host/drain.c), and
  * the host accepts none. */
 void policy_set_draining(struct policy *p, vi_time now, bool draining);

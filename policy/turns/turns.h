@@ -216,8 +216,6 @@ int turns_planned(const struct turns *s, const struct vi_id *env, struct vi_id o
 
 /* ---- for tests ---- */
 
-/* Returns the invariant that is broken, as a sentence, or NULL if all hold. */
-const char *turns_broken(const struct turns *s);
 /* Decodes a message, and encodes it again. Returns the length, or an error. */
 int turns_message_copy(const uint8_t *data, size_t len, uint8_t out[TURN_MESSAGE_MAX]);
 

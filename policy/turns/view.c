@@ -1,4 +1,4 @@
-/* What the representative shows of its book, and what must always hold in it. */
+/* What the representative shows of its book. */
 #include "policy/turns/internal.h"
 
 #include <math.h>
@@ -84,71 +84,4 @@ int turns_planned(const struct turns *s, const struct vi_id *env, struct vi_id o
         for (unsigned k = x->is.running; k < x->part.gets && n < TURN_NODES; k++)
             out[n++] = x->host->id;
     return n;
-}
-
-/* ---- invariants ---- */
-
-struct use {
-    unsigned jobs, cpus;
-};
-
-static void add_use(struct use *u, unsigned cpus)
-{
-    u->jobs += cpus > 0;
-    u->cpus += cpus;
-}
-
-/* One job may be too large for its host. */
-static bool is_too_much(struct use u, const struct turn_host *h)
-{
-    return u.jobs > 1 && u.cpus > h->most_cpus;
-}
-
-static bool is_in_others_way(const struct turn_book *b, const struct turn_job *j,
-                             const struct use *running)
-{
-    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
-        struct use others = running[x->host - b->host];
-
-        if (x->is.running && others.jobs &&
-            (int)(others.cpus + x->is.vcpus) > turn_cpus_for(j, x->host))
-            return true;
-    }
-    return false;
-}
-
-const char *turns_broken(const struct turns *s)
-{
-    struct use running[TURN_HOSTS], obedient[TURN_HOSTS], planned[TURN_HOSTS];
-    const struct turn_book *b = s->book;
-    if (!b || b->has_news || !turns_knows_all(s, b->decided))
-        return NULL;
-
-    for (unsigned i = 0; i < b->n_hosts; i++)
-        running[i] = obedient[i] = planned[i] = (struct use){0};
-    for (unsigned i = 0; i < b->n_jobs; i++) {
-        const struct turn_job *j = b->order[i];
-        bool runs = j->shape.is_active && !j->is_parked;
-        bool obeys = j->shape.may_be_parked && !j->has_lost_host && !j->is_planned;
-
-        if (j->is_parked && j->shape.running && !j->shape.may_be_parked)
-            return "a job is parked on a host in mode observe";
-        for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
-            add_use(&running[x->host - b->host], runs && x->is.running ? x->is.vcpus : 0);
-            add_use(&obedient[x->host - b->host], runs && obeys && x->is.running ? x->is.vcpus : 0);
-            add_use(&planned[x->host - b->host],
-                    x->part.gets > x->part.had ? x->part.gets * j->shape.node_vcpus : 0);
-        }
-    }
-
-    for (unsigned i = 0; i < b->n_hosts; i++)
-        if (is_too_much(obedient[i], &b->host[i]) || is_too_much(planned[i], &b->host[i]))
-            return "a CPU is promised to two jobs";
-    for (unsigned i = 0; i < b->n_jobs; i++) {
-        const struct turn_job *j = b->order[i];
-
-        if (j->is_parked && !j->wish.is_parked && !is_in_others_way(b, j, running))
-            return "a job is parked while its CPUs are free";
-    }
-    return NULL;
 }

@@ -263,7 +263,4 @@ const struct keeper_effect *keeper_effect(struct keeper *k);
 void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum keeper_op op,
                  int err, const char *why);
 
-/* For tests: NULL, or the statement about the records that doesn't hold though it always should. */
-const char *keeper_broken(const struct keeper *k);
-
 #endif

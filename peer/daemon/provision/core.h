@@ -557,9 +557,6 @@ bool provision_guest_hindered(const struct provision *m, struct provision_guest_
 
 /* ---- for tests ---- */
 
-/* Returns NULL, or the statement about the core's fields that doesn't hold though it always should.
- * May be called after any event. */
-const char *provision_broken(const struct provision *m);
 /* For the fuzzer: decodes a question, an answer or a record. */
 int provision_wire_check(const uint8_t *data, size_t len);
 

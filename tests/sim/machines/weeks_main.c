@@ -21,9 +21,9 @@
 #include <unistd.h>
 
 #include "peer/base/log.h"
-#include "tests/sim/engine/invariants.h"
 #include "tests/sim/engine/seeds.h"
 #include "tests/sim/engine/tools.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/sim/machines/week.h"
 
 #define DAY         (24 * VI_HOUR)

@@ -21,7 +21,7 @@
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
-#include "tests/sim/engine/invariants.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/sim/orders/requests.h"
 
 #define READ_AT_ONCE 65536

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "policy/survive/wire.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/sim/survive/world.h"
 
 #define STOPS_WITHIN  (10 * VI_SEC)

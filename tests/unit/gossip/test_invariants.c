@@ -3,6 +3,7 @@
 #include "tests/unit/gossip/trusting.h"
 
 #include "gossip/internal.h"
+#include "tests/sim/invariants/invariants.h"
 
 enum { ALIVE = 1, SUSPECT, DEAD, LEFT, MEMBERS }; /* places in the table */
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "overlay/session/mesh_internal.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/overlay/members.h"
 
 static struct mesh *m[MEMBERS];

@@ -2,6 +2,7 @@
 #include "tests/unit/overlay/switch/switch_world.h"
 
 #include "overlay/switch/internal.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/gossip/breakage.h"
 
 static struct vi_id env2; /* differs from env in its first byte */

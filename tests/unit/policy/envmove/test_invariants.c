@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "policy/envmove/internal.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/unit.h"
 
 static struct envmoves *s;

@@ -1,5 +1,6 @@
 /* The handover core step by step, its messages and records. Every fault at every point is for
  * tests/sim/handover/handover_main.c. */
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/policy/handover/handover_pair.h"
 
 static void all_goes_well(void **state)

@@ -1,5 +1,6 @@
 /* Each statement about the handover core's fields names a state that breaks it. That they hold in
  * good states every other test of the core shows, for it asks for them after each step. */
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/policy/handover/handover_pair.h"
 
 #define ASKED(what) .wait = WAIT_HV, .op = HANDOVER_OP_##what

@@ -1,5 +1,6 @@
 /* The handover of a guest that is off, and has no disks. tests/net/test_off.py has one with a disk.
  */
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/policy/handover/handover_pair.h"
 
 static struct handover_effect record[2]; /* the latest of each side */

@@ -1,4 +1,5 @@
 /* An offer in parts. Faults at each part are for tests/sim/handover/handover_main.c. */
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/policy/handover/handover_pair.h"
 
 static struct handover_effect parts[OFFER_PARTS_MAX];

@@ -5,6 +5,7 @@
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "tests/sim/balance/policy_host.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/unit.h"
 
 static struct policy_host h, there;

@@ -1,6 +1,7 @@
 /* Each statement about the policy core's fields names a state that breaks it. That they hold in
  * good states every other test of the core shows, for it asks for them after each step. */
 #include "policy/host/internal.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/unit.h"
 
 #define GIB ((uint64_t)1 << 20)

@@ -1,4 +1,5 @@
 /* Configured memory is a guarantee: who lends, when, and when it comes back. */
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/policy/host/one_host.h"
 
 enum { IDLE, OTHER };

@@ -1,4 +1,5 @@
 /* The policy's weights on a host that gives each vCPU its domain's weight, as Xen does. */
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/policy/host/one_host.h"
 
 static struct policy_unmanaged other;

@@ -1,5 +1,6 @@
 /* Each statement about the keeper's records names a state that breaks it. */
 #include "peer/common/keeper/internal.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/unit.h"
 
 static void test_each_is_seen(void **state)

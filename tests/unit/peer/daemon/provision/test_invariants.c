@@ -1,6 +1,7 @@
 /* Each statement about the provisioning core's fields names a state that breaks it. That they hold
  * in good states every other test of the core shows, for it asks for them after each event. */
 #include "peer/daemon/provision/core_internal.h"
+#include "tests/sim/invariants/invariants.h"
 #include "tests/unit/unit.h"
 
 static struct provision *m;

@@ -2,6 +2,7 @@
 #include "tests/unit/peer/daemon/provision/world.h"
 
 #include "peer/daemon/provision/core_internal.h"
+#include "tests/sim/invariants/invariants.h"
 
 #define ABROAD (HOSTS - 1) /* the host of the domain `away` */
 

@@ -3,6 +3,7 @@
 
 #include "peer/base/array.h"
 #include "policy/handover/internal.h"
+#include "tests/sim/invariants/invariants.h"
 
 #define OF(state) (UINT64_C(1) << (state))
 

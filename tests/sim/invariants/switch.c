@@ -4,6 +4,7 @@
 
 #include "overlay/switch/internal.h"
 #include "peer/base/array.h"
+#include "tests/sim/invariants/invariants.h"
 
 /* ---- MACs that were met, by their hash ------------------------------------------------------- */
 

@@ -9,6 +9,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/bytes.h"
+#include "tests/sim/invariants/invariants.h"
 
 #define SMALL 8 /* up to this many members are checked in every call */
 

@@ -5,6 +5,7 @@
 
 #include "peer/base/array.h"
 #include "policy/host/internal.h"
+#include "tests/sim/invariants/invariants.h"
 
 #define ROUNDING 1e-6 /* differences of floating-point sums, as a part of the host's total */
 

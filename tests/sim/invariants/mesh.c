@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "tests/sim/invariants/invariants.h"
 
 static bool has_index(const struct mesh *m, uint32_t index, const struct mesh_peer *p,
                       const struct mesh_admission *a)

@@ -7,8 +7,8 @@
 #include "gossip/gossip.h"
 #include "overlay/session/mesh.h"
 #include "overlay/switch/switch.h"
-#include "tests/sim/engine/invariants.h"
 #include "tests/sim/engine/tools.h"
+#include "tests/sim/invariants/invariants.h"
 
 unsigned invariants_every = 1;
 static unsigned steps;

@@ -3,6 +3,7 @@
 #include "policy/envmove/envmove.h"
 
 #include "policy/envmove/internal.h"
+#include "tests/sim/invariants/invariants.h"
 
 /* ---- leads ---- */
 

@@ -7,6 +7,7 @@
 #include "peer/daemon/provision/core.h"
 #include "policy/policy.h"
 #include "tests/sim/engine/tools.h"
+#include "tests/sim/invariants/invariants.h"
 
 static void check(const char *broken)
 {

@@ -4,6 +4,7 @@
 
 #include "peer/base/array.h"
 #include "peer/daemon/provision/core_internal.h"
+#include "tests/sim/invariants/invariants.h"
 
 /* ---- guests ---- */
 
