@@ -21,7 +21,6 @@
 #include "peer/base/rng.h"
 
 #define GOSSIP_WIRE          1 /* the version that is sent, in the first byte of every datagram */
-#define GOSSIP_WIRE_OLDEST   1 /* the oldest version that is understood */
 #define GOSSIP_DATAGRAM_MAX  1200  /* bytes that are accepted */
 #define GOSSIP_DATAGRAM_FITS 1150  /* bytes that are sent: they fit any path */
 #define GOSSIP_NAME_MAX      32    /* bytes without NUL */

@@ -20,7 +20,6 @@
 #define PLAN_NOBODY UINT32_MAX
 
 struct policy;
-struct policy_load;
 
 struct plan_guest {
     struct vi_id uuid, env;

@@ -11,7 +11,6 @@ bool health_report(struct health *h, vi_time now, uint64_t good, uint64_t bad)
     h->off = true;
     h->failed_at = now;
     h->until = now + h->penalty;
-    h->falls++;
     return true;
 }
 

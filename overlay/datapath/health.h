@@ -16,7 +16,6 @@
 struct health { /* set it to zero before use; the feature then counts as working */
     bool off;
     vi_time until, penalty, failed_at;
-    uint64_t falls;
 };
 
 /* Reports what happened since the last report. Returns true if this has just turned the feature

@@ -30,12 +30,6 @@ int aead_seal_from(const struct aead_key *k, uint64_t n, const void *ad, size_t 
     return cipher_seal(k->ctx, nonce, ad, ad_len, from, to, len) ? 0 : VI_EIO;
 }
 
-int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
-              size_t len)
-{
-    return aead_seal_from(k, n, ad, ad_len, data, data, len);
-}
-
 int aead_open(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
               size_t len)
 {

@@ -12,16 +12,13 @@ struct aead_key {
     enum noise_cipher cipher;
 };
 
-/* `seal`: the key is for aead_seal(), otherwise for aead_open(). Returns 0, VI_EUNSUPPORTED or
+/* `seal`: the key is for aead_seal_from(), otherwise for aead_open(). Returns 0, VI_EUNSUPPORTED or
  * VI_ENOMEM. */
 int aead_init(struct aead_key *k, enum noise_cipher c, const uint8_t key[NOISE_KEY], bool seal);
 /* Wipes the key. It may be called again. */
 void aead_clear(struct aead_key *k);
-/* Encrypts in place: `len` bytes become len + NOISE_TAG. Never use the same n twice with one key.
- * Returns 0, or VI_EIO; then there is nothing to send. */
-int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
-              size_t len);
-/* The same for a plaintext that stays as it is, and doesn't overlap `to`. */
+/* Encrypts `len` bytes to len + NOISE_TAG. `from` is `to`, or doesn't overlap it. Never use the
+ * same n twice with one key. Returns 0, or VI_EIO; then there is nothing to send. */
 int aead_seal_from(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len,
                    const uint8_t *from, uint8_t *to, size_t len);
 /* Decrypts in place: `len` bytes, with the tag, become len - NOISE_TAG. Returns 0 or VI_EAUTH; then

@@ -418,15 +418,7 @@ static void show(const struct mesh_peer *p, struct mesh_peer_info *out)
                                    .handshaking = p->half.on,
                                    .addr = p->addr.family ? p->addr : p->hint,
                                    .cert = &p->cert,
-                                   .last_rx = p->last_rx,
-                                   .last_tx = p->last_tx,
-                                   .tx = p->tx_count,
-                                   .rx = p->rx_count,
-                                   .queued = p->queued};
-    if (p->cur) {
-        out->cipher = p->cur->cipher;
-        out->born = p->cur->born;
-    }
+                                   .last_rx = p->last_rx};
 }
 
 bool mesh_peer_next(const struct mesh *m, size_t *pos, struct mesh_peer_info *out)

@@ -337,11 +337,7 @@ struct mesh_peer_info {
     bool up, has_cert, handshaking;
     struct mesh_addr addr;
     const struct cert *cert; /* valid until the next step */
-    enum noise_cipher cipher;
-    vi_time born;             /* when the session began */
-    vi_time last_rx, last_tx; /* 0: never */
-    uint64_t tx, rx;          /* control messages sent and received */
-    uint32_t queued;          /* bytes that wait for a session */
+    vi_time last_rx;         /* 0: never */
 };
 /* Lists the peers. Start with *pos = 0. Returns false at the end. */
 bool mesh_peer_next(const struct mesh *m, size_t *pos, struct mesh_peer_info *out);

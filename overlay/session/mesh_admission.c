@@ -121,7 +121,7 @@ void mesh_join_response(struct mesh *m, vi_time now, const struct mesh_addr *fro
         answer(m, err, NULL, 0);
         goto out;
     }
-    a->s = mesh_session_new(m, &hs, a->half.local, hello.index, cipher, hello.queues, from, now);
+    a->s = mesh_session_new(m, &hs, a->half.local, hello.index, cipher, hello.queues, now);
     if (!a->s)
         goto out;
     a->half.local = 0;
@@ -173,7 +173,7 @@ static int inviter_session(struct mesh *m, vi_time now, const struct mesh_addr *
     if (!local)
         return VI_EFULL;
     if (!mesh_response_build(m, hs, MESH_KIND_ADMISSION, local, hello->index, cipher, 0, out, &len))
-        a->s = mesh_session_new(m, hs, local, hello->index, cipher, hello->queues, from, now);
+        a->s = mesh_session_new(m, hs, local, hello->index, cipher, hello->queues, now);
     if (!a->s) {
         mesh_index_free(m, local);
         return VI_ENOMEM;

@@ -296,7 +296,7 @@ static void respond(struct mesh *m, vi_time now, const struct mesh_addr *from, s
         return;
     if (mesh_response_build(m, hs, MESH_KIND_MEMBER, local, hello->index, cipher, 0, out, &len))
         goto fail;
-    s = mesh_session_new(m, hs, local, hello->index, cipher, hello->queues, from, now);
+    s = mesh_session_new(m, hs, local, hello->index, cipher, hello->queues, now);
     if (!s)
         goto fail;
     s->counter = hello->counter;
@@ -435,7 +435,7 @@ static void establish(struct mesh *m, vi_time now, const struct mesh_addr *from,
 
     if (!(m->cfg.ciphers & 1U << cipher))
         return;
-    s = mesh_session_new(m, hs, p->half.local, hello->index, cipher, hello->queues, from, now);
+    s = mesh_session_new(m, hs, p->half.local, hello->index, cipher, hello->queues, now);
     if (!s)
         return;
     p->half.local = 0; /* the index belongs to the session now */

@@ -126,15 +126,14 @@ struct mesh_admission;
 
 struct mesh_session {
     uint32_t local, remote;
-    uint64_t generation, counter;    /* counter: the one in the initiator's hello */
-    bool initiator, confirmed, told; /* told: the data path has this session's keys */
+    uint64_t generation, counter; /* counter: the one in the initiator's hello */
+    bool confirmed, told;         /* told: the data path has this session's keys */
     enum noise_cipher cipher;
     uint16_t rx_queues;
     vi_time born, confirm_at;
     unsigned confirms;
     uint64_t tx_next, data_sent;
     uint8_t tx_base[NOISE_HASH], rx_base[NOISE_HASH], tx[NOISE_KEY], rx[NOISE_KEY];
-    struct mesh_addr addr;
     struct mesh_window window;
 };
 
@@ -170,11 +169,10 @@ struct mesh_peer {
     struct mesh_half half;
     struct mesh_queued *head, **tail;
     uint32_t queued;
-    uint64_t greatest; /* hello counter of the newest session that the peer began */
-    uint64_t tx_count, rx_count;
+    uint64_t greatest;     /* hello counter of the newest session that the peer began */
     unsigned refusals;     /* refused handshakes in a row */
     vi_time refused_until; /* no new handshake before */
-    vi_time due, last_rx, last_tx, last_use, keepalive_at, expect_at, rekey_at, hint_after;
+    vi_time due, last_rx, last_use, keepalive_at, expect_at, rekey_at, hint_after;
     struct mesh_path path;
 };
 
@@ -301,8 +299,7 @@ void mesh_touch(struct mesh *m, struct mesh_peer *p);
 
 struct mesh_session *mesh_session_new(struct mesh *m, const struct noise_handshake *hs,
                                       uint32_t local, uint32_t remote, enum noise_cipher c,
-                                      uint16_t rx_queues, const struct mesh_addr *addr,
-                                      vi_time now);
+                                      uint16_t rx_queues, vi_time now);
 void mesh_session_drop(struct mesh *m, struct mesh_peer *p, struct mesh_session **s);
 void mesh_session_seal(struct mesh *m, struct mesh_session *s, const struct mesh_addr *to,
                        const uint8_t *data, size_t len);

@@ -111,7 +111,7 @@ static void seal(struct mesh *m, struct mesh_peer *p, uint8_t kind, const struct
     memcpy(buf + 1, other->b, VI_ID_SIZE);
     memcpy(buf + MESH_RELAY_HEAD, data, len);
     mesh_session_seal_as(m, p->cur, MESH_RELAY, &p->addr, buf, MESH_RELAY_HEAD + len);
-    p->last_tx = p->last_use = m->now;
+    p->last_use = m->now;
     mesh_path_said(p, m->now);
 }
 

@@ -15,7 +15,7 @@
 
 struct mesh_session *mesh_session_new(struct mesh *m, const struct noise_handshake *hs,
                                       uint32_t local, uint32_t remote, enum noise_cipher c,
-                                      uint16_t rx_queues, const struct mesh_addr *addr, vi_time now)
+                                      uint16_t rx_queues, vi_time now)
 {
     struct mesh_session *s = calloc(1, sizeof *s);
 
@@ -26,11 +26,9 @@ struct mesh_session *mesh_session_new(struct mesh *m, const struct noise_handsha
     s->local = local;
     s->remote = remote;
     s->generation = ++m->generation;
-    s->initiator = hs->initiator;
     s->cipher = c;
     s->rx_queues = rx_queues;
     s->born = now;
-    s->addr = *addr;
     s->confirm_at = now + MESH_CONFIRM;
     noise_export(hs, "violin from initiator", hs->initiator ? s->tx_base : s->rx_base);
     noise_export(hs, "violin from responder", hs->initiator ? s->rx_base : s->tx_base);
@@ -144,11 +142,9 @@ static void sealed(struct mesh *m, struct mesh_peer *p, const uint8_t *data, siz
                    vi_time now)
 {
     mesh_session_seal(m, p->cur, &p->addr, data, len);
-    p->last_tx = now;
     p->keepalive_at = VI_NEVER;
     if (len) {
         m->n.control_tx++;
-        p->tx_count++;
         p->last_use = now;
         mesh_path_said(p, now);
         if (p->expect_at == VI_NEVER)
@@ -263,7 +259,6 @@ static void deliver(struct mesh *m, struct mesh_peer *p, const uint8_t *plain, s
     struct mesh_effect fx = {.kind = MESH_FX_DELIVER, .peer = p->id, .addr = p->addr};
 
     m->n.control_rx++;
-    p->rx_count++;
     p->last_use = now;
     if (p->keepalive_at == VI_NEVER)
         p->keepalive_at = now + MESH_KEEPALIVE;

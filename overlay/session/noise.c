@@ -116,7 +116,6 @@ static void mix_key(struct noise_handshake *hs, const uint8_t ikm[NOISE_KEY])
 
     noise_hkdf(hs->ck, ikm, NOISE_KEY, 2, hs->ck, k, NULL);
     memcpy(hs->k, k, NOISE_KEY);
-    hs->has_key = true;
     hs->n = 0;
     sodium_memzero(k, sizeof k);
 }
@@ -128,7 +127,6 @@ static void mix_psk(struct noise_handshake *hs)
     noise_hkdf(hs->ck, hs->psk, NOISE_KEY, 3, hs->ck, th, k);
     mix_hash(hs, th, sizeof th);
     memcpy(hs->k, k, NOISE_KEY);
-    hs->has_key = true;
     hs->n = 0;
     sodium_memzero(th, sizeof th);
     sodium_memzero(k, sizeof k);

@@ -55,7 +55,7 @@ struct noise_setup {
 
 struct noise_handshake {
     enum noise_cipher cipher;
-    bool initiator, psk2, has_psk, has_key;
+    bool initiator, psk2, has_psk;
     uint8_t step; /* how many messages are done: 0, 1 or 2; 255 after any error */
     uint64_t n;
     uint8_t ck[NOISE_HASH], h[NOISE_HASH], k[NOISE_KEY];

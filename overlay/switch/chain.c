@@ -150,7 +150,6 @@ static struct dispute *dispute_of(struct senv *e, const uint8_t mac[6], const st
 static void report(struct vswitch *s, const struct senv *e, struct dispute *c)
 {
     struct switch_effect *fx = switch_push(s, SWITCH_FX_CONFLICT);
-    c->said = s->now;
     if (!fx)
         return;
     fx->env = e->id;

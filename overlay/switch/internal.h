@@ -97,11 +97,11 @@ struct dispute {
     struct vi_id peer, has;
     bool same; /* both state it for the same guest */
     enum switch_decision decided;
-    vi_time at, asked, said;
+    vi_time at, asked;
 };
 
 struct senv {
-    bool used, strict, away, takeovers, attached;
+    bool strict, away, takeovers, attached;
     /* what the next tick must do: publish new addresses in the table, and tell others ours */
     bool addresses_new, addresses_tell;
     bool learned_tell, pinned_tell; /* what the next tick must tell others */

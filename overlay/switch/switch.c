@@ -177,7 +177,6 @@ static void set_env(struct vswitch *s, const struct switch_event *ev)
         s->envs[i] = calloc(1, sizeof *s->envs[i]);
         if (!s->envs[i])
             return;
-        s->envs[i]->used = true;
         s->envs[i]->id = ev->env;
         s->envs[i]->strict = ev->strict;
         s->envs[i]->attached = ev->attached;

@@ -749,13 +749,16 @@ int store_history_add(struct store *s, vi_time wall, const void *record, size_t 
     return err;
 }
 
-/* Calls `each` for the rows of a prepared SELECT seq, wall, record, and frees the statement. */
-static int each_history(struct store *s, sqlite3_stmt *st,
-                        bool (*each)(void *arg, uint64_t seq, vi_time wall, const void *record,
-                                     size_t len),
-                        void *arg)
+int store_history_back(struct store *s,
+                       bool (*each)(void *arg, uint64_t seq, vi_time wall, const void *record,
+                                    size_t len),
+                       void *arg)
 {
-    int r = SQLITE_ERROR;
+    sqlite3_stmt *st = prepare(s, "SELECT seq, wall, record FROM history ORDER BY seq DESC");
+    int r;
+
+    if (!st)
+        return VI_EIO;
     while ((r = sqlite3_step(st)) == SQLITE_ROW) {
         const void *record;
         size_t len;
@@ -769,26 +772,4 @@ static int each_history(struct store *s, sqlite3_stmt *st,
     }
     sqlite3_finalize(st);
     return r == SQLITE_DONE || r == SQLITE_ROW ? 0 : read_failed(s);
-}
-
-int store_history_each(struct store *s, unsigned limit,
-                       bool (*each)(void *arg, uint64_t seq, vi_time wall, const void *record,
-                                    size_t len),
-                       void *arg)
-{
-    sqlite3_stmt *st = prepare(s, "SELECT seq, wall, record FROM (SELECT * FROM history "
-                                  "ORDER BY seq DESC LIMIT ?) ORDER BY seq");
-    if (!st)
-        return VI_EIO;
-    sqlite3_bind_int64(st, 1, limit);
-    return each_history(s, st, each, arg);
-}
-
-int store_history_back(struct store *s,
-                       bool (*each)(void *arg, uint64_t seq, vi_time wall, const void *record,
-                                    size_t len),
-                       void *arg)
-{
-    sqlite3_stmt *st = prepare(s, "SELECT seq, wall, record FROM history ORDER BY seq DESC");
-    return st ? each_history(s, st, each, arg) : VI_EIO;
 }

@@ -163,11 +163,6 @@ int store_history_back(struct store *s,
                        bool (*each)(void *arg, uint64_t seq, vi_time wall, const void *record,
                                     size_t len),
                        void *arg);
-/* Calls `each` for the newest `limit` rows, the oldest of them first. */
-int store_history_each(struct store *s, unsigned limit,
-                       bool (*each)(void *arg, uint64_t seq, vi_time wall, const void *record,
-                                    size_t len),
-                       void *arg);
 
 /* For a caller that must not stand still: from now on the disk is tried before each write, and if
  * it takes longer than `patience`, writes fail until it has answered. 0 ends that. */

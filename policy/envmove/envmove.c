@@ -442,7 +442,6 @@ static int step(struct envmoves *s, vi_time now, const struct envmove_event *ev)
     case ENVMOVE_EV_CAME: envmove_lease_came(s, now, &ev->guest); return 0;
     case ENVMOVE_EV_RECORD: return take_record(s, now, ev);
     case ENVMOVE_EV_MADE_ABROAD: made_abroad(s, now, ev); return 0;
-    case ENVMOVE_EV_RECORDS_END: return 0;
     case ENVMOVE_EV_KEPT: return envmove_whereabouts_load(s, now, ev->data, ev->len);
     }
     return VI_EINVAL;

@@ -243,8 +243,7 @@ enum envmove_event_kind {
     ENVMOVE_EV_TRIED,
     ENVMOVE_EV_CAME,   /* a handover has brought `guest` here, and has ended */
     ENVMOVE_EV_RECORD, /* at start: a record with id and data */
-    ENVMOVE_EV_RECORDS_END,
-    ENVMOVE_EV_KEPT, /* at start: the data of an ENVMOVE_FX_KEEP */
+    ENVMOVE_EV_KEPT,   /* at start: the data of an ENVMOVE_FX_KEEP */
     /* At home: the job `id` makes the guests of `env` in `domain`, as if the policy had sent them.
      */
     ENVMOVE_EV_MADE_ABROAD

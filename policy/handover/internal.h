@@ -69,7 +69,7 @@ struct handover {
     uint64_t epoch; /* the one that the guest will have at the destination */
     vi_time since, next, until;
     vi_time retry; /* the present interval between repetitions */
-    bool suspend_done, restored_seen, persist_failed, resume_it;
+    bool restored_seen, persist_failed;
     /* source, restarted: a suspend that its previous process began may still be under way */
     bool suspending;
     bool told;  /* destination: the source has said ABORT */

@@ -277,7 +277,6 @@ static void aborted_there(struct handovers *s, vi_time now, struct handover *h,
         /* The destination wrote this before OWNED, or couldn't unpause the guest. So the guest
          * doesn't run there and never will. */
         h->undecided = false;
-        h->resume_it = true;
         handover_enter(s, now, h, HANDOVER_SOURCE_ABORTING,
                        m->why[0] ? m->why : "given up by the destination");
         h->err = VI_EREFUSED;
@@ -597,7 +596,6 @@ static void suspended(struct handovers *s, vi_time now, struct handover *h,
         handover_persist(s, h, HANDOVER_SOURCE_ABORTED);
         return;
     }
-    h->suspend_done = true;
     h->may_leave = !h->guest.n_disks; /* disks are complete there only after SYNCED */
     handover_persist(s, h, HANDOVER_SOURCE_SUSPENDED);
 }

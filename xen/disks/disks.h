@@ -229,11 +229,9 @@ struct disks_ops {
 
     /* ---- the destination */
 
-    /* Makes an arriving copy, see disk_store_make(). name is the disk's name at the source. */
-    int (*make)(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
-                const char *name, uint64_t sectors, bool base, hv_done *done, void *arg);
-    /* As make(), for a disk that has a home at its source: it gets a volume or file of the same
-     * kind and name if `disk-adopt` allows that here. VI_EEXIST: something has that name.
+    /* Makes an arriving copy, see disk_store_place(). name is the disk's name at the source. `wish`
+     * may be "". A disk that has a home at its source gets a volume or file of the same kind and
+     * name if `disk-adopt` allows that here. VI_EEXIST: something has that name.
      *
      * With the id of a standby copy as `handover`, that copy stays as it is, with its stream, and
      * gets a device until discard(). */
@@ -263,11 +261,8 @@ struct disks_ops {
 
     /* ---- standby copies; `copy` is the id that the standby has given its copy */
 
-    /* See disk_store_stand_by(). It cuts the stream of another standby copy of the disk. */
-    int (*standby_make)(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
-                        const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
-                        void *arg);
-    /* The same for a guest that is about to migrate to this copy. `wish` is as for place(). */
+    /* See disk_store_stand_by(). It cuts the stream of another standby copy of the disk.
+     * `wish` is "", or as for place() if the guest is about to migrate to this copy. */
     int (*standby_place)(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
                          const char *name, uint64_t sectors, uint64_t generation, const char *wish,
                          hv_done *done, void *arg);

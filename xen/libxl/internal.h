@@ -263,7 +263,6 @@ struct backend {
     uv_timer_t queue_timer, scan_timer, sample_timer;
     uv_signal_t sigchld;
     uv_poll_t xs_poll;
-    int xs_fd;
     unsigned handles; /* how many of the handles above are open */
     struct backend_op *ops, *queue, **queue_end;
     bool closing, lost;

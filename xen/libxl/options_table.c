@@ -79,14 +79,13 @@
 #define UNKNOWN "Violin doesn't know this action"
 #define ACTION                                                                                     \
     "destroy restart preserve coredump_destroy coredump_restart restart_rename soft_reset"
-#define SERIAL  "other hosts needn't have what its serial port leads to"
-#define USB     "only the emulated tablet, mouse and keyboard can migrate"
-#define LOADER  "only pygrub and GRUB for Xen can migrate"
-#define LINE    "it has characters that can't be sent"
-#define WINDOW  "the next host shows the screen by VNC"
-#define DRIVER  "its driver domain is on this host"
-#define MOST_KB ((uint64_t)1 << 34)
-#define CPUS    4095
+#define SERIAL "other hosts needn't have what its serial port leads to"
+#define USB    "only the emulated tablet, mouse and keyboard can migrate"
+#define LOADER "only pygrub and GRUB for Xen can migrate"
+#define LINE   "it has characters that can't be sent"
+#define WINDOW "the next host shows the screen by VNC"
+#define DRIVER "its driver domain is on this host"
+#define CPUS   4095
 
 static const struct option table[] = {
     TOLD("c_info/type"),

@@ -7,7 +7,6 @@
 #define PINS_VCPUS 128 /* of a guest; further ones are left to Xen */
 
 struct backend;
-struct backend_dom;
 struct backend_op;
 struct hv_host;
 

@@ -58,7 +58,6 @@ int sim_store_save_offer(const char *dir, const struct vi_id *uuid, const char *
 struct sim_net {
     uv_loop_t *loop;
     char limbo[SIM_NAME_MAX];
-    unsigned running; /* chains of commands that are running; each ends by itself */
 };
 
 typedef void sim_net_done(void *arg, int err, const char *detail);

@@ -61,7 +61,6 @@ static void free_chain(uv_handle_t *h)
     int err = c->err;
     char detail[SIM_DETAIL];
     memcpy(detail, c->detail, sizeof detail);
-    c->net->running--;
     free(c);
     if (done)
         done(arg, err, detail);
@@ -129,7 +128,6 @@ static struct chain *chain_new(struct sim_net *n, sim_net_done *done, void *arg)
     c->net = n;
     c->done = done;
     c->arg = arg;
-    n->running++;
     return c;
 }
 

@@ -55,8 +55,6 @@ struct sim_stream {
     uint32_t domid;
     sim_stream_done *done;
     void *arg;
-    int err;
-    char detail[SIM_DETAIL];
     struct sim_transfer *real; /* NULL unless the guest has real memory */
     /* sending */
     uint64_t scale_num, scale_den; /* bytes to send per byte of memory */

@@ -279,12 +279,6 @@ static int op_place(struct disks *s, const struct vi_id *handover, const struct 
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
 }
 
-static int op_make(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
-                   const char *name, uint64_t sectors, bool base, hv_done *done, void *arg)
-{
-    return op_place(s, handover, id, name, sectors, base, "", done, arg);
-}
-
 static int op_standby_place(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
                             const char *name, uint64_t sectors, uint64_t generation,
                             const char *wish, hv_done *done, void *arg)
@@ -297,13 +291,6 @@ static int op_standby_place(struct disks *s, const struct vi_id *standby, const 
     if (!SET_TEXT(q.name, name) || !SET_TEXT(q.wish, wish))
         return VI_EINVAL;
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
-}
-
-static int op_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
-                           const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
-                           void *arg)
-{
-    return op_standby_place(s, copy, id, name, sectors, generation, "", done, arg);
 }
 
 static int op_standby_mirror(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
@@ -364,14 +351,12 @@ const struct disks_ops agent_disks_ops = {
     .finish = op_finish,
     .unmirror = op_unmirror,
     .retire = op_retire,
-    .make = op_make,
     .place = op_place,
     .serve = op_serve,
     .complete = op_complete,
     .own = op_own,
     .discard = op_discard,
     .lend = op_lend,
-    .standby_make = op_standby_make,
     .standby_place = op_standby_place,
     .standby_mirror = op_standby_mirror,
     .standby_serve = op_standby_serve,

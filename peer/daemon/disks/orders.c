@@ -23,7 +23,6 @@ struct order {
     struct rpc_call *call;
     struct vi_id disk;
     char name[DISK_NAME], guest_name[HV_NAME_MAX];
-    struct disk_making *making;
     uint64_t bytes;
     uint8_t image[HV_HASH_SIZE];
     bool has_image;

@@ -39,7 +39,7 @@ struct transit {
     bool prepared; /* the environment expects the guest here */
     bool over;     /* the handover has ended, and only its stream is still open */
     bool looks;    /* this host finds out whether it has room for the guest */
-    struct vi_id id, env, peer;
+    struct vi_id id, peer;
     int fd;               /* the incoming stream until restore has taken it; -1: none */
     const void *incoming; /* that stream, as the bulk server knows it; NULL: none is open */
     struct dial *dial;    /* the outgoing stream; NULL: none is open */

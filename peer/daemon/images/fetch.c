@@ -267,7 +267,6 @@ static void take_manifest(struct image_fetch *f, vi_time now, const struct image
         return;
     }
     memcpy(f->manifest, ev->data, ev->len);
-    f->manifest_len = ev->len;
     f->state = IMAGE_ROOM;
     fetch_push(f, IMAGE_FX_ROOM)->size = size;
 }
@@ -347,10 +346,8 @@ static void good_chunk(struct image_fetch *f, vi_time now, struct source *s, str
     measure(s, now, len);
     r->moved = now;
     s->failures = 0;
-    if (f->got[chunk]) {
-        f->twice += len;
+    if (f->got[chunk])
         return;
-    }
     s->bytes += len;
     f->got[chunk] = 1;
     f->have++;
@@ -485,7 +482,6 @@ static void take_room(struct image_fetch *f, const struct image_event *ev)
 static void take_event(struct image_fetch *f, vi_time now, const struct image_event *ev)
 {
     struct request *r;
-    struct source *s;
     switch (ev->kind) {
     case IMAGE_EV_TICK: break;
     case IMAGE_EV_SOURCE: take_source(f, ev); break;
@@ -501,13 +497,6 @@ static void take_event(struct image_fetch *f, vi_time now, const struct image_ev
         r = fetch_request(f, ev->request);
         if (r)
             request_ended(f, now, r, ev->err);
-        break;
-    case IMAGE_EV_GONE:
-        s = find_source(f, &ev->peer);
-        if (s) {
-            s->gone = true;
-            fetch_drop_all(f, s);
-        }
         break;
     case IMAGE_EV_WHOLE: take_whole(f, now, ev); break;
     case IMAGE_EV_CANCEL: fetch_over(f, VI_ECANCELED, ev->why ? ev->why : "given up"); break;
@@ -572,13 +561,11 @@ void image_fetch_look(const struct image_fetch *f, struct image_fetch_view *out)
 {
     memset(out, 0, sizeof *out);
     out->state = f->state;
-    memcpy(out->hash, f->hash, IMAGE_HASH);
     out->size = f->size;
     out->chunks = f->chunks;
     out->have = f->have;
     out->kept = f->kept;
     out->bytes = f->bytes;
-    out->twice = f->twice;
     out->manifests = f->n_wrong;
     out->began = f->began;
     snprintf(out->why, sizeof out->why, "%s", f->why);
@@ -590,7 +577,6 @@ bool image_fetch_source(const struct image_fetch *f, unsigned i, struct image_so
     if (!s || !s->used)
         return false;
     *out = (struct image_source_view){.peer = s->id,
-                                      .rank = s->rank,
                                       .asked = fetch_asked(f, s),
                                       .distrusted = s->distrusted,
                                       .gone = s->gone,

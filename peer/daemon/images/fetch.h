@@ -72,8 +72,6 @@ enum image_event_kind {
     IMAGE_EV_CHUNK,
     /* The stream of `request` is over. err is VI_EFULL if the source is busy. */
     IMAGE_EV_ENDED,
-    /* `peer` can't be asked any more. */
-    IMAGE_EV_GONE,
     /* The whole file was tested. err is 0 if it is right and in its place, and VI_EAUTH if its hash
      * is wrong. Any other err is a disk error, with why. */
     IMAGE_EV_WHOLE,
@@ -146,12 +144,10 @@ bool image_fetch_wants(const struct image_fetch *f, uint32_t request, uint32_t c
 
 struct image_fetch_view {
     enum image_state state;
-    uint8_t hash[IMAGE_HASH];
     uint64_t size;         /* 0: not known yet */
     uint32_t chunks, have; /* all chunks, and those that are here */
     uint32_t kept;         /* chunks that were on the disk when the download began */
     uint64_t bytes;        /* good bytes that came over the network */
-    uint64_t twice;        /* good bytes that came a second time */
     unsigned manifests;    /* manifests that turned out to be wrong */
     vi_time began;
     char why[IMAGE_WHY];
@@ -160,7 +156,7 @@ void image_fetch_look(const struct image_fetch *f, struct image_fetch_view *out)
 
 struct image_source_view {
     struct vi_id peer;
-    unsigned rank, asked; /* asked: requests that it is answering */
+    unsigned asked; /* requests that it is answering */
     bool distrusted, gone;
     uint64_t bytes; /* good bytes that it sent */
     uint32_t bad;   /* wrong chunks that it sent */

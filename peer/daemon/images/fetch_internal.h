@@ -44,13 +44,12 @@ struct image_fetch {
     uint8_t manifest_hash[IMAGE_HASH], wrong[IMAGE_MANIFESTS][IMAGE_HASH];
     unsigned n_wrong;
     uint8_t *manifest;
-    size_t manifest_len;
     uint64_t size;
     uint32_t chunks, have, kept;
     uint32_t next; /* all chunks before this one are here or asked for */
     uint8_t *got;  /* for each chunk: is it here? */
     uint8_t *by;   /* for each chunk: a bit for each request that is to bring it */
-    uint64_t bytes, twice;
+    uint64_t bytes;
     VI_QUEUE(struct image_effect, EFFECTS) effects;
 };
 

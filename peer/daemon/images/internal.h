@@ -140,7 +140,6 @@ struct images_daemon {
     struct image_wanted wanted[IMAGE_FILES_MAX];
     bool taking; /* a worker is busy with one of them */
     struct image_progress scan_progress, take_progress;
-    uint64_t given_bytes;
     unsigned jobs; /* workers that are busy with any image */
 };
 

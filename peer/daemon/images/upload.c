@@ -155,8 +155,8 @@ static void on_over(uv_async_t *a)
 static void on_dial_done(void *arg, int err, const char *why, uint64_t bytes)
 {
     struct giving *g = arg;
+    (void)bytes;
     g->dial = NULL;
-    g->d->images->given_bytes += bytes;
     if (err && !g->ended)
         vi_log(VI_LOG_DEBUG, "image", "stream to %s: %s", net_member_name(g->d, &g->peer), why);
     if (!g->ended) /* the thread notices it, and on_over() follows */

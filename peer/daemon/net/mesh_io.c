@@ -25,7 +25,6 @@ struct mesh_io {
     struct mesh_io_hooks hooks;
     int fd, first;
     bool muted;
-    uint64_t send_errors;
     uint8_t buf[MESSAGES][MESSAGE]; /* few datagrams are joined, so most of it takes up no memory */
 };
 
@@ -192,14 +191,13 @@ static void send_datagram(struct mesh_io *m, const struct mesh_effect *fx)
         return;
     /* A datagram that the kernel has no room for is lost, as on any network. The cores repeat
      * it. */
-    if (uplink_send(answer ? m->first : m->fd, &fx->addr, fx->data, fx->len))
-        m->send_errors++;
+    (void)uplink_send(answer ? m->first : m->fd, &fx->addr, fx->data, fx->len);
 }
 
 void mesh_io_echo(struct mesh_io *m, const struct mesh_addr *to, const uint8_t nonce[ECHO_NONCE])
 {
-    if (!m->muted && echo_send(m->fd, to, nonce))
-        m->send_errors++;
+    if (!m->muted)
+        (void)echo_send(m->fd, to, nonce);
 }
 
 static void perform(struct mesh_io *m, const struct mesh_effect *fx)

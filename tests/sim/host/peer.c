@@ -366,8 +366,6 @@ void simhost_open(struct simhost *h)
 
     (void)handovers_step(h->handovers, now,
                          &(struct handover_event){.kind = HANDOVER_EV_RECORDS_END});
-    if (h->moves)
-        (void)envmoves_step(h->moves, now, &(struct envmove_event){.kind = ENVMOVE_EV_RECORDS_END});
 }
 
 void simhost_close(struct simhost *h)

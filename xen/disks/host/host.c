@@ -404,12 +404,6 @@ static int op_place(struct disks *s, const struct vi_id *handover, const struct 
     return 0;
 }
 
-static int op_make(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
-                   const char *name, uint64_t sectors, bool base, hv_done *done, void *arg)
-{
-    return op_place(s, handover, id, name, sectors, base, "", done, arg);
-}
-
 static void own_work(struct disk_job *j)
 {
     j->err =
@@ -601,14 +595,12 @@ static const struct disks_ops ops = {
     .finish = disk_way_finish,
     .unmirror = disk_way_unmirror,
     .retire = op_retire,
-    .make = op_make,
     .place = op_place,
     .serve = disk_way_serve,
     .complete = disk_way_complete,
     .own = op_own,
     .discard = op_discard,
     .lend = disk_lend,
-    .standby_make = disk_standby_make,
     .standby_place = disk_standby_place,
     .standby_mirror = disk_way_standby_mirror,
     .standby_serve = disk_way_standby_serve,

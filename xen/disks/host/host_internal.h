@@ -38,7 +38,7 @@ struct disk_job {
     struct vi_id id, handover;
     char name[DISK_NAME], path[DISK_PATH];
     uint64_t sectors, generation;
-    bool base, has_image, converts;
+    bool base, converts;
     enum { IMAGE_UNKNOWN, IMAGE_WAITS, IMAGE_HAS_TURN, IMAGE_PASSED } turn; /* for its template */
     uint64_t image_sectors;
     bool fills; /* `record` is to get the image */
@@ -321,10 +321,6 @@ void disk_ways_check_foreign(struct disk_host *h);
 void disk_ways_stop(struct disk_host *h);
 void disk_ways_free(struct disk_host *h);
 
-/* ---- host_standby.c */
-int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
-                      const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
-                      void *arg);
 int disk_standby_place(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
                        const char *name, uint64_t sectors, uint64_t generation, const char *wish,
                        hv_done *done, void *arg);

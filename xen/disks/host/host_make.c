@@ -382,7 +382,6 @@ static int create(struct disks *s, const struct vi_id *id, const char *name, uin
     }
     j->next_making = h->making;
     h->making = j;
-    j->has_image = image != NULL;
     j->converts = converts;
     if (image)
         memcpy(j->hash, image, sizeof j->hash);

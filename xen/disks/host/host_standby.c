@@ -53,13 +53,6 @@ int disk_standby_place(struct disks *s, const struct vi_id *copy, const struct v
     return 0;
 }
 
-int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
-                      const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
-                      void *arg)
-{
-    return disk_standby_place(s, copy, id, name, sectors, generation, "", done, arg);
-}
-
 static void release_work(struct disk_job *j)
 {
     j->host->devices->will_release(j);

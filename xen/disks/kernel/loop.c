@@ -67,8 +67,8 @@ static int loop_on(int control_fd, int file, unsigned sector_size, int *held, ch
     return err;
 }
 
-static int loop_open(const char *file, unsigned sector_size, int *held, char path[DISK_PATH],
-                     char *why, size_t cap)
+int loop_open_held(const char *file, unsigned sector_size, int *held, char path[DISK_PATH],
+                   char *why, size_t cap)
 {
     int control_fd = open("/dev/loop-control", O_RDWR | O_CLOEXEC),
         fd = open(file, O_RDWR | O_CLOEXEC), err = VI_EAGAIN;
@@ -86,12 +86,6 @@ static int loop_open(const char *file, unsigned sector_size, int *held, char pat
     if (fd >= 0)
         close(fd);
     return err;
-}
-
-int loop_open_held(const char *file, unsigned sector_size, int *held, char path[DISK_PATH],
-                   char *why, size_t cap)
-{
-    return loop_open(file, sector_size, held, path, why, cap);
 }
 
 static void limit_path(const char *loop, const char *name, char out[128])
@@ -155,7 +149,7 @@ static void forget_loss(const char *loop)
 int disk_loop_open(const char *file, unsigned sector_size, char path[DISK_PATH], char *why,
                    size_t cap)
 {
-    int err = loop_open(file, sector_size, NULL, path, why, cap);
+    int err = loop_open_held(file, sector_size, NULL, path, why, cap);
     if (!err)
         forget_loss(path);
     if (!err && set_discards(path, 0))

@@ -175,14 +175,10 @@ void disk_store_cleared(struct disk_store *s, bool succeeded);
 /* The sectors that its volume or file has room for, and at least those of the record. */
 uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_record *r);
 
-/* For handovers: HANDOVER_OP_MAKE, OWN, RETIRE and DISCARD. make makes an arriving copy, with
- * `base` from the old or standby copy that is here, which may be smaller. own makes an arriving
- * copy the true one, retire makes the true copy an old one, and discard removes an arriving copy,
- * unless it has built on an old one: that stays, whole or partial.
- */
-int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
-                    const char *name, uint64_t sectors, bool base, char *why, size_t cap);
-/* make, for a disk that has a home. placing may be NULL. */
+/* For handovers: HANDOVER_OP_MAKE, OWN, RETIRE and DISCARD. place makes an arriving copy, with
+ * `base` from the old or standby copy that is here, which may be smaller; placing may be NULL. own
+ * makes an arriving copy the true one, retire makes the true copy an old one, and discard removes
+ * an arriving copy, unless it has built on an old one: that stays, whole or partial. */
 int disk_store_place(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                      const char *name, uint64_t sectors, bool base,
                      const struct disk_placing *placing, char *why, size_t cap);

@@ -263,12 +263,6 @@ int disk_store_place(struct disk_store *s, const struct vi_id *handover, const s
     return make(s, as, name, base, placing, why, cap);
 }
 
-int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
-                    const char *name, uint64_t sectors, bool base, char *why, size_t cap)
-{
-    return disk_store_place(s, handover, id, name, sectors, base, NULL, why, cap);
-}
-
 int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, const struct vi_id *id,
                                unsigned size, char *why, size_t cap)
 {

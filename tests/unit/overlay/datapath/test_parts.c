@@ -139,7 +139,7 @@ static void same_bytes_as_the_handshakes(void **state)
             assert_int_equal(
                 noise_seal((enum noise_cipher)c, key, counter, ad, sizeof ad, frame, n, slow), 0);
             memcpy(fast, frame, n);
-            assert_int_equal(aead_seal(&seal, counter, ad, sizeof ad, fast, n), 0);
+            assert_int_equal(aead_seal_from(&seal, counter, ad, sizeof ad, fast, fast, n), 0);
             assert_memory_equal(slow, fast, n + NOISE_TAG);
             for (size_t k = 0; k < n + NOISE_TAG; k += 1 + n / 5) { /* bent */
                 fast[k] ^= 1;

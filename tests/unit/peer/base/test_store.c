@@ -173,7 +173,7 @@ static bool count(void *arg, uint64_t seq, vi_time wall, const void *p, size_t l
     (void)p;
     (void)len;
     *(int64_t *)arg += wall;
-    return true;
+    return wall > 4; /* the newest two */
 }
 
 static void test_history(void **unused)
@@ -183,7 +183,7 @@ static void test_history(void **unused)
     (void)unused;
     for (int i = 1; i <= 5; i++)
         assert_int_equal(store_history_add(s, i, "r", 1), 0);
-    assert_int_equal(store_history_each(s, 2, count, &sum), 0);
+    assert_int_equal(store_history_back(s, count, &sum), 0);
     assert_int_equal(sum, 9);
     store_close(s);
 }
@@ -418,7 +418,7 @@ static bool first_seq(void *arg, uint64_t seq, vi_time wall, const void *p, size
     (void)p;
     (void)len;
     *(uint64_t *)arg = seq;
-    return false;
+    return true; /* the oldest comes last */
 }
 
 static void test_history_bound(void **unused)
@@ -436,7 +436,7 @@ static void test_history_bound(void **unused)
     sqlite3_close(db);
     for (int i = 0; i < 256; i++) /* within so many the bound is held */
         assert_int_equal(store_history_add(s, 1, "r", 1), 0);
-    assert_int_equal(store_history_each(s, UINT32_MAX, first_seq, &first), 0);
+    assert_int_equal(store_history_back(s, first_seq, &first), 0);
     assert_in_range(first, 20001, 20257);
     store_close(s);
 }

@@ -152,8 +152,8 @@ static inline uint64_t make_whole(int from, const struct vi_id *copy, const stru
     struct disks *a = hosts[from], *b = hosts[1 - from];
     struct result r;
     *served = (struct result){0};
-    must(ASK(r, b->ops->standby_make(b, copy, id, names[1 - from], size, 1, on_done, &r)), "make",
-         r.why);
+    must(ASK(r, b->ops->standby_place(b, copy, id, names[1 - from], size, 1, "", on_done, &r)),
+         "make", r.why);
     must(b->ops->standby_serve(b, copy, id, data[1], signs[1], on_done, served), "serve", "");
     must(ASK(r, a->ops->standby_mirror(a, copy, id, data[0], signs[0], on_progress, on_done, &r)),
          "mirror", r.why);

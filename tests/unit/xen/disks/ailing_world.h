@@ -286,9 +286,10 @@ static inline void prepare_copy(bool standby, bool base)
     copy.base = base;
     by.b[1]++;
     if (standby)
-        DO(AGENT(DESTINATION, standby_make, &by, &disk, names[DESTINATION], sectors, generation));
+        DO(AGENT(DESTINATION, standby_place, &by, &disk, names[DESTINATION], sectors, generation,
+                 ""));
     else
-        DO(AGENT(DESTINATION, make, &by, &disk, names[DESTINATION], sectors, base));
+        DO(AGENT(DESTINATION, place, &by, &disk, names[DESTINATION], sectors, base, ""));
     line_open(&copy.data, false);
     line_open(&copy.signs, false);
     copy.has_lines = true;

@@ -24,7 +24,7 @@ static void move(int from, int to, const struct vi_id *handover, bool base_there
     if (base_there)
         pair(hashes);
     assert_int_equal(
-        ASK(r, b->ops->make(b, handover, &disk, "web", SECTORS, base_there, on_done, &r)), 0);
+        ASK(r, b->ops->place(b, handover, &disk, "web", SECTORS, base_there, "", on_done, &r)), 0);
     assert_int_equal(b->ops->serve(b, handover, &disk, data[1], hashes[1], on_done, &serve), 0);
     assert_int_equal(ASK(*mirror, a->ops->mirror(a, handover, &disk, data[0], hashes[0],
                                                  on_progress, on_done, mirror)),
@@ -68,7 +68,7 @@ static void only_what_is_there_is_copied(void **state)
         VI_ENOTFOUND);
     close(fds[1]);
     assert_int_equal(
-        ASK(r, hosts[0]->ops->make(hosts[0], &out, &disk, "web", SECTORS, false, on_done, &r)),
+        ASK(r, hosts[0]->ops->place(hosts[0], &out, &disk, "web", SECTORS, false, "", on_done, &r)),
         VI_EEXIST);
     assert_int_equal(ASK(r, hosts[0]->ops->finish(hosts[0], &out, &disk, on_done, &r)), VI_EIO);
     assert_int_equal(ASK(r, hosts[0]->ops->complete(hosts[0], &out, &disk, on_done, &r)), VI_EIO);
@@ -94,7 +94,7 @@ static void out_and_back(void **state)
     fd = open(path, O_RDWR | O_CLOEXEC);
     assert_true(disk_store_lock_plain(fd)); /* the guest that moved isn't gone there yet */
     assert_int_equal(
-        ASK(m, hosts[0]->ops->make(hosts[0], &back, &disk, "web", SECTORS, true, on_done, &m)),
+        ASK(m, hosts[0]->ops->place(hosts[0], &back, &disk, "web", SECTORS, true, "", on_done, &m)),
         VI_ESTATE);
     assert_int_equal(kind_at(0, &disk), DISK_OLD);
     close(fd);
@@ -138,7 +138,8 @@ static void a_stream_that_is_cut(void **state)
         write_at(path, at, 1);
     pair(up);
     pair(down);
-    assert_int_equal(ASK(r, b->ops->make(b, &out, &disk, "web", SECTORS, false, on_done, &r)), 0);
+    assert_int_equal(ASK(r, b->ops->place(b, &out, &disk, "web", SECTORS, false, "", on_done, &r)),
+                     0);
     assert_int_equal(b->ops->serve(b, &out, &disk, down[1], -1, on_done, &serve), 0);
     assert_int_equal(a->ops->mirror(a, &out, &disk, up[0], -1, on_progress, on_done, &mirror), 0);
     while (there.passed < SECTORS * 512 / 4) { /* a quarter goes over */
@@ -171,10 +172,11 @@ static void another_handover_has_no_say(void **state)
     (void)state;
     create(0, &disk, "web");
     pair(data);
-    assert_int_equal(ASK(r, b->ops->make(b, &out, &disk, "web", SECTORS, false, on_done, &r)), 0);
-    assert_int_equal(ASK(r, b->ops->make(b, &out, &disk, "web", SECTORS, false, on_done, &r)),
+    assert_int_equal(ASK(r, b->ops->place(b, &out, &disk, "web", SECTORS, false, "", on_done, &r)),
+                     0);
+    assert_int_equal(ASK(r, b->ops->place(b, &out, &disk, "web", SECTORS, false, "", on_done, &r)),
                      0); /* again */
-    assert_int_equal(ASK(r, b->ops->make(b, &back, &disk, "web", SECTORS, false, on_done, &r)),
+    assert_int_equal(ASK(r, b->ops->place(b, &back, &disk, "web", SECTORS, false, "", on_done, &r)),
                      VI_ESTATE);
     assert_int_equal(b->ops->serve(b, &out, &disk, data[1], -1, on_done, &serve), 0);
     pair(more);
@@ -251,7 +253,8 @@ static void started_again(void **state)
     (void)state;
     create(0, &disk, "web");
     pair(data);
-    assert_int_equal(ASK(r, b->ops->make(b, &out, &other, "data", SECTORS, false, on_done, &r)), 0);
+    assert_int_equal(
+        ASK(r, b->ops->place(b, &out, &other, "data", SECTORS, false, "", on_done, &r)), 0);
     assert_int_equal(b->ops->serve(b, &out, &other, data[1], -1, on_done, &serve), 0);
     for (int i = 0; i < 2; i++)
         close_host(i);
@@ -308,12 +311,12 @@ static void no_room(void **state)
     assert_int_equal(ASK(r, hosts[0]->ops->create(hosts[0], &disk, "web", DISK_SECTORS_MAX, NULL,
                                                   NULL, on_done, &r)),
                      VI_EFULL);
-    assert_int_equal(ASK(r, hosts[1]->ops->make(hosts[1], &out, &disk, "web", DISK_SECTORS_MAX,
-                                                false, on_done, &r)),
+    assert_int_equal(ASK(r, hosts[1]->ops->place(hosts[1], &out, &disk, "web", DISK_SECTORS_MAX,
+                                                 false, "", on_done, &r)),
                      VI_EFULL);
     assert_int_equal(ASK(r, hosts[1]->ops->discard(hosts[1], &out, &disk, on_done, &r)), 0);
     assert_int_equal(
-        ASK(r, hosts[1]->ops->make(hosts[1], &out, &disk, "web", SECTORS, true, on_done, &r)),
+        ASK(r, hosts[1]->ops->place(hosts[1], &out, &disk, "web", SECTORS, true, "", on_done, &r)),
         VI_EINVAL); /* no old copy */
     for (int i = 0; i < 2; i++)
         assert_int_equal((int)kind_at(i, &disk), -1);

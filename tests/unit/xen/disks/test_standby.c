@@ -20,8 +20,8 @@ static int step(int host, const struct vi_id *copy, enum disk_step which)
 static int stand_by(int host, const struct vi_id *copy, const struct vi_id *id, uint64_t sectors)
 {
     struct result r;
-    return ASK(
-        r, hosts[host]->ops->standby_make(hosts[host], copy, id, "data", sectors, 1, on_done, &r));
+    return ASK(r, hosts[host]->ops->standby_place(hosts[host], copy, id, "data", sectors, 1, "",
+                                                  on_done, &r));
 }
 
 static void create(const struct vi_id *id, uint64_t sectors)
@@ -198,7 +198,8 @@ static void a_copy_that_was_another_one_meanwhile_is_hashed(void **state)
     struct result r;
     (void)state;
     lose_standby(&p);
-    assert_int_equal(ASK(r, b->ops->make(b, &out, &disk, "data", SECTORS, true, on_done, &r)), 0);
+    assert_int_equal(ASK(r, b->ops->place(b, &out, &disk, "data", SECTORS, true, "", on_done, &r)),
+                     0);
     assert_int_equal(ASK(r, b->ops->own(b, &out, &disk, 1, on_done, &r)), 0);
     assert_int_equal(ASK(r, b->ops->retire(b, &back, &disk, 1, on_done, &r)), 0);
     in_sync(&p, 0, &second);
@@ -250,7 +251,8 @@ static void the_hosts_change_places(void **state)
 static int await_guest(const struct vi_id *copy)
 {
     struct result r;
-    return ASK(r, hosts[1]->ops->make(hosts[1], copy, &disk, "data", SECTORS, true, on_done, &r));
+    return ASK(r,
+               hosts[1]->ops->place(hosts[1], copy, &disk, "data", SECTORS, true, "", on_done, &r));
 }
 
 static void a_guest_comes_to_its_standby_in_vain(void **state)
@@ -414,7 +416,7 @@ static void standbys_leave_migrations_their_places(void **state)
     assert_int_equal(more.mirror.err, VI_EFULL);
     cut(&more);
     pair(data);
-    assert_int_equal(ASK(r, b->ops->make(b, &out, &disk, "moves", 64, false, on_done, &r)), 0);
+    assert_int_equal(ASK(r, b->ops->place(b, &out, &disk, "moves", 64, false, "", on_done, &r)), 0);
     assert_int_equal(b->ops->serve(b, &out, &disk, data[1], -1, on_done, &served), 0);
     assert_int_equal(ASK(r, a->ops->mirror(a, &out, &disk, data[0], -1, NULL, on_done, &r)), 0);
     assert_int_equal(step(0, &out, DISK_STEP_RELEASE), 0);

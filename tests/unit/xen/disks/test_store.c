@@ -163,11 +163,12 @@ static void full_of_disks(void **state)
         snprintf(name, sizeof name, "d%u", i);
         assert_int_equal(disk_store_create(s, &id, name, 8, why, sizeof why), 0);
     }
-    assert_int_equal(disk_store_make(s, &out, &a, "web", 8, false, why, sizeof why), VI_EFULL);
+    assert_int_equal(disk_store_place(s, &out, &a, "web", 8, false, NULL, why, sizeof why),
+                     VI_EFULL);
     assert_int_equal(disk_store_count(s), DISKS_MAX);
     assert_int_equal(
         disk_store_retire(s, &back, &(struct vi_id){.b = {0xe0, 7, 1}}, 1, why, sizeof why), 0);
-    assert_int_equal(disk_store_make(s, &out, &a, "web", 8, false, why, sizeof why), 0);
+    assert_int_equal(disk_store_place(s, &out, &a, "web", 8, false, NULL, why, sizeof why), 0);
     assert_null(disk_store_find(s, &(struct vi_id){.b = {0xe0, 7, 1}}));
     assert_int_equal(disk_store_count(s), DISKS_MAX);
 }
@@ -178,14 +179,17 @@ static void a_handovers(void **state)
 {
     (void)state;
     for (int i = 0; i < 2; i++, again())
-        assert_int_equal(disk_store_make(s, &out, &a, "web", 2048, false, why, sizeof why), 0);
+        assert_int_equal(disk_store_place(s, &out, &a, "web", 2048, false, NULL, why, sizeof why),
+                         0);
     assert_int_equal(kind_of(&a), DISK_ARRIVING);
-    assert_int_equal(disk_store_make(s, &back, &a, "web", 2048, false, why, sizeof why), VI_ESTATE);
+    assert_int_equal(disk_store_place(s, &back, &a, "web", 2048, false, NULL, why, sizeof why),
+                     VI_ESTATE);
     assert_int_equal(disk_store_own(s, &back, &a, 2, why, sizeof why), VI_ENOTFOUND);
     for (int i = 0; i < 2; i++, again())
         assert_int_equal(disk_store_own(s, &out, &a, 2, why, sizeof why), 0);
     assert_int_equal(kind_of(&a), DISK_TRUE);
-    assert_int_equal(disk_store_make(s, &back, &a, "web", 2048, false, why, sizeof why), VI_EEXIST);
+    assert_int_equal(disk_store_place(s, &back, &a, "web", 2048, false, NULL, why, sizeof why),
+                     VI_EEXIST);
     assert_int_equal(disk_store_discard(s, &back, &a, why, sizeof why),
                      0); /* not what that one made */
     assert_int_equal(kind_of(&a), DISK_TRUE);
@@ -196,15 +200,16 @@ static void a_handovers(void **state)
         assert_int_equal(disk_store_retire(s, &back, &a, 2, why, sizeof why), 0);
     assert_int_equal(kind_of(&a), DISK_OLD);
     assert_true(vi_id_equal(&disk_store_find(s, &a)->by, &back));
-    assert_int_equal(disk_store_make(s, &c, &a, "web", 1024, true, why, sizeof why), VI_EINVAL);
-    assert_int_equal(disk_store_make(s, &c, &a, "web", 2048, true, why, sizeof why), 0);
+    assert_int_equal(disk_store_place(s, &c, &a, "web", 1024, true, NULL, why, sizeof why),
+                     VI_EINVAL);
+    assert_int_equal(disk_store_place(s, &c, &a, "web", 2048, true, NULL, why, sizeof why), 0);
     assert_int_equal(kind_of(&a), DISK_ARRIVING);
     for (int i = 0; i < 2; i++, again())
         assert_int_equal(disk_store_discard(s, &c, &a, why, sizeof why), 0);
     assert_int_equal(kind_of(&a), DISK_OLD); /* nothing was written to it */
     assert_int_equal(disk_store_find(s, &a)->generation, 2);
 
-    assert_int_equal(disk_store_make(s, &c, &a, "web", 2048, true, why, sizeof why), 0);
+    assert_int_equal(disk_store_place(s, &c, &a, "web", 2048, true, NULL, why, sizeof why), 0);
     disk_store_set_partial(s, &a, true);
     again();
     for (int i = 0; i < 2; i++, again())
@@ -213,7 +218,7 @@ static void a_handovers(void **state)
     assert_int_equal(disk_store_find(s, &a)->generation, 2);
     assert_true(disk_store_is_partial(s, &a));
 
-    assert_int_equal(disk_store_make(s, &c, &a, "web", 2048, false, why, sizeof why), 0);
+    assert_int_equal(disk_store_place(s, &c, &a, "web", 2048, false, NULL, why, sizeof why), 0);
     for (int i = 0; i < 2; i++, again())
         assert_int_equal(disk_store_discard(s, &c, &a, why, sizeof why), 0);
     assert_int_equal(disk_store_count(s), 0);
@@ -241,9 +246,9 @@ static void no_old_copy_goes_for_nothing(void **state)
     room = disk_store_room(s);
     if (room >= DISK_SECTORS_MAX)
         skip(); /* it would be there */
-    assert_int_equal(disk_store_make(s, &out, &c, "web",
-                                     room < DISK_SECTORS_MAX / 2 ? room * 2 : DISK_SECTORS_MAX,
-                                     false, why, sizeof why),
+    assert_int_equal(disk_store_place(s, &out, &c, "web",
+                                      room < DISK_SECTORS_MAX / 2 ? room * 2 : DISK_SECTORS_MAX,
+                                      false, NULL, why, sizeof why),
                      VI_EFULL);
     assert_non_null(strstr(why, " are wanted, "));
     assert_non_null(strstr(why, " are left in the disks' folder (violin disk list)"));
@@ -264,7 +269,7 @@ static void old_copies_go_when_room_is_needed(void **state)
     again();
     assert_int_equal(disk_store_create(s, &a, "web", 4 * mib, why, sizeof why), 0);
     assert_int_equal(disk_store_create(s, &b, "db", 4 * mib, why, sizeof why), 0);
-    assert_int_equal(disk_store_make(s, &out, &c, "old", 9 * mib, false, why, sizeof why),
+    assert_int_equal(disk_store_place(s, &out, &c, "old", 9 * mib, false, NULL, why, sizeof why),
                      VI_EFULL);
     assert_int_equal(disk_store_discard(s, &out, &c, why, sizeof why), 0);
     assert_int_equal(disk_store_retire(s, &out, &a, 1, why, sizeof why), 0);
@@ -277,7 +282,8 @@ static void old_copies_go_when_room_is_needed(void **state)
     assert_int_equal(disk_store_set_worth(s, &a, DISK_IS_VISITORS, why, sizeof why), 0);
     again();
 
-    assert_int_equal(disk_store_make(s, &out, &c, "web", 6 * mib, false, why, sizeof why), 0);
+    assert_int_equal(disk_store_place(s, &out, &c, "web", 6 * mib, false, NULL, why, sizeof why),
+                     0);
     assert_null(disk_store_find(s, &a));
     assert_int_equal(kind_of(&b), DISK_TRUE);
     assert_int_equal(disk_store_own(s, &out, &c, 2, why, sizeof why), 0);
@@ -297,10 +303,10 @@ static void no_two_disks_of_one_name(void **state)
     (void)state;
     assert_int_equal(disk_store_create(s, &a, "db", 2048, why, sizeof why), 0);
     assert_int_equal(disk_store_create(s, &b, "db-aabbcc", 2048, why, sizeof why), 0);
-    assert_int_equal(disk_store_make(s, &out, &chosen, "db", 2048, false, why, sizeof why),
+    assert_int_equal(disk_store_place(s, &out, &chosen, "db", 2048, false, NULL, why, sizeof why),
                      VI_EEXIST);
     assert_null(disk_store_find(s, &chosen));
-    assert_int_equal(disk_store_make(s, &out, &c, "db", 2048, false, why, sizeof why), 0);
+    assert_int_equal(disk_store_place(s, &out, &c, "db", 2048, false, NULL, why, sizeof why), 0);
     assert_string_equal(disk_store_find(s, &c)->name, "db-030000");
     assert_int_equal(disk_store_discard(s, &out, &c, why, sizeof why), 0);
 }
@@ -311,7 +317,7 @@ static void late_words_of_older_handovers(void **state)
     (void)state;
     assert_int_equal(disk_store_create(s, &a, "web", 2048, why, sizeof why), 0);
     assert_int_equal(disk_store_retire(s, &out, &a, 1, why, sizeof why), 0);
-    assert_int_equal(disk_store_make(s, &back, &a, "web", 2048, true, why, sizeof why), 0);
+    assert_int_equal(disk_store_place(s, &back, &a, "web", 2048, true, NULL, why, sizeof why), 0);
     assert_int_equal(disk_store_retire(s, &out, &a, 1, why, sizeof why), 0);
     assert_int_equal(disk_store_discard(s, &out, &a, why, sizeof why), 0);
     assert_int_equal(kind_of(&a), DISK_ARRIVING);
@@ -367,7 +373,7 @@ static void a_copy_keeps_the_sector_size_of_its_source(void **state)
     int n;
     (void)state;
     disk_store_plain_files(s);
-    assert_int_equal(disk_store_make(s, &out, &a, "web", 64, false, why, sizeof why), 0);
+    assert_int_equal(disk_store_place(s, &out, &a, "web", 64, false, NULL, why, sizeof why), 0);
     assert_true(disk_record_encode(disk_store_find(s, &a), text, sizeof text) > 0);
     assert_null(strstr(text, "sector-size"));
     assert_int_equal(disk_store_set_sector_size(s, &back, &a, 4096, why, sizeof why), VI_ENOTFOUND);
@@ -396,7 +402,8 @@ static void a_disk_whose_record_is_unreadable_keeps_its_bytes(void **state)
     again();
 
     assert_int_equal(disk_store_create(s, &a, "web", 128, why, sizeof why), VI_EEXIST);
-    assert_int_equal(disk_store_make(s, &out, &a, "web", 128, false, why, sizeof why), VI_EEXIST);
+    assert_int_equal(disk_store_place(s, &out, &a, "web", 128, false, NULL, why, sizeof why),
+                     VI_EEXIST);
     assert_int_equal(disk_store_stand_by(s, &out, &a, "web", 128, 1, NULL, why, sizeof why),
                      VI_EEXIST);
     assert_int_equal(size_of(&a), 64 * 512);
@@ -484,7 +491,8 @@ static void smaller_copies_are_built_on(void **state)
     assert_int_equal(disk_store_promote(s, &b, &a, why, sizeof why), VI_ENOTFOUND);
 
     for (int i = 0; i < 2; i++, again()) {
-        assert_int_equal(disk_store_make(s, &back, &a, "web", 256, true, why, sizeof why), 0);
+        assert_int_equal(disk_store_place(s, &back, &a, "web", 256, true, NULL, why, sizeof why),
+                         0);
         has_mark_and_size(256);
         int fd = open_bytes(&a); /* as after a crash between the record and the bytes */
         assert_int_equal(ftruncate(fd, 192 * 512), 0);

@@ -137,8 +137,8 @@ static void move(const char *what, uint64_t generation)
     bool first = generation == 1;
     pthread_t thread;
 
-    must(ASK(r, b->ops->make(b, &by, &disk, names[1 - from], sectors, !first, on_done, &r)), "make",
-         r.why);
+    must(ASK(r, b->ops->place(b, &by, &disk, names[1 - from], sectors, !first, "", on_done, &r)),
+         "make", r.why);
     connect_ends(line, true);
     if (!first)
         connect_ends(hashes, false);

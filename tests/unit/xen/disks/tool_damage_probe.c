@@ -218,7 +218,7 @@ static void begin_with_large_sectors(void)
     DO(step(SOURCE, &by, &disk, DISK_STEP_RETIRE));
     host_close(SOURCE);
     DO(!(s = disk_store_open(in_folder(SOURCE, "").is, WHY)));
-    DO(disk_store_make(s, &by, &disk, names[SOURCE], sectors, true, WHY) ||
+    DO(disk_store_place(s, &by, &disk, names[SOURCE], sectors, true, NULL, WHY) ||
        disk_store_set_sector_size(s, &by, &disk, 4096, WHY) ||
        disk_store_own(s, &by, &disk, 1, WHY));
     disk_store_close(s);

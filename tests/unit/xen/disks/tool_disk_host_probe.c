@@ -33,7 +33,7 @@ static void begin_move(struct move *m, int from, int to, bool base, bool tcp, do
     memset(m, 0, sizeof *m);
     m->handover = next_handover();
     m->hashes[0] = m->hashes[1] = -1;
-    must(ASK(r, b->ops->make(b, &m->handover, &disk, names[to], sectors, base, on_done, &r)),
+    must(ASK(r, b->ops->place(b, &m->handover, &disk, names[to], sectors, base, "", on_done, &r)),
          "make", r.why);
     line_open(&m->line, tcp);
     m->line.delay = delay;

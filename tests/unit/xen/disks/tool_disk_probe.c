@@ -119,7 +119,8 @@ static void device(struct host *h)
 static void make(struct host *h, const struct vi_id *handover, bool base)
 {
     char why[160] = "";
-    must(disk_store_make(h->store, handover, &disk, h->name, h->sectors, base, why, sizeof why),
+    must(disk_store_place(h->store, handover, &disk, h->name, h->sectors, base, NULL, why,
+                          sizeof why),
          "make", why);
     device(h);
 }
@@ -313,8 +314,8 @@ static void no_room(struct host *from, struct host *small)
     memset(&o, 0, sizeof o);
     start_writer(from->path);
     nap(1);
-    o.finished = disk_store_make(small->store, &h, &disk, small->name, small->sectors, false, o.why,
-                                 sizeof o.why) != VI_EFULL;
+    o.finished = disk_store_place(small->store, &h, &disk, small->name, small->sectors, false, NULL,
+                                  o.why, sizeof o.why) != VI_EFULL;
     must(disk_store_discard(small->store, &h, &disk, why, sizeof why), "discard", why);
     stop_writer();
     o.errors = writer.errors;

@@ -179,7 +179,7 @@ static void serve(void)
 
     if (copy.b[1] % 2)
         DO(step(STANDBY, &disk, &disk, DISK_STEP_DISCARD));
-    DO(ASK(r, b->ops->standby_make(b, &copy, &disk, names[STANDBY], sectors, 1, on_done, &r)));
+    DO(ASK(r, b->ops->standby_place(b, &copy, &disk, names[STANDBY], sectors, 1, "", on_done, &r)));
     DO(b->ops->standby_serve(b, &copy, &disk, data.there, signs.there, on_done, &served));
 }
 

@@ -324,7 +324,7 @@ static void the_hosts_swap(void)
     struct request q;
 
     mirror_from(1);
-    DO(ASK(r, hosts[0]->ops->make(hosts[0], &copy, &disk, "", sectors, true, on_done, &r)));
+    DO(ASK(r, hosts[0]->ops->place(hosts[0], &copy, &disk, "", sectors, true, "", on_done, &r)));
     device(0, true, arrives);
     start_writer(guests);
     DO(!goes_on());

@@ -52,8 +52,8 @@ static void fill_partly(void)
 
     next.id.b[1]++;
     next.mirror = next.serve = (struct result){0};
-    DO(ASK(asked, third->ops->standby_make(third, &next.id, &disk, "host-c", sectors, 1, on_done,
-                                           &asked)));
+    DO(ASK(asked, third->ops->standby_place(third, &next.id, &disk, "host-c", sectors, 1, "",
+                                            on_done, &asked)));
     line_open(&next.data, false);
     line_open(&next.signs, false);
     next.has_lines = true;

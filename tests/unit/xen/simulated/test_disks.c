@@ -160,7 +160,8 @@ static uint64_t move(int from, int to, const struct vi_id *handover, bool base_t
     if (base_there)
         pair(hashes);
     assert_int_equal(
-        ASK(r, b->ops->make(b, handover, &disk, "web", DISK_SIZE, base_there, on_done, &r)), 0);
+        ASK(r, b->ops->place(b, handover, &disk, "web", DISK_SIZE, base_there, "", on_done, &r)),
+        0);
     assert_int_equal(b->ops->serve(b, handover, &disk, data[1], hashes[1], on_done, &serve), 0);
     assert_int_equal(ASK(mirror, a->ops->mirror(a, handover, &disk, data[0], hashes[0], on_progress,
                                                 on_done, &mirror)),
@@ -235,7 +236,8 @@ static void a_copy_that_is_cut_changes_nothing(void **state)
     create_disk(0, &disk, "web");
     create_guest(0);
     pair(data);
-    assert_int_equal(ASK(r, b->ops->make(b, &out, &disk, "web", DISK_SIZE, false, on_done, &r)), 0);
+    assert_int_equal(
+        ASK(r, b->ops->place(b, &out, &disk, "web", DISK_SIZE, false, "", on_done, &r)), 0);
     assert_int_equal(b->ops->serve(b, &out, &disk, data[1], -1, on_done, &serve), 0);
     assert_int_equal(a->ops->mirror(a, &out, &disk, data[0], -1, on_progress, on_done, &mirror), 0);
     until(&mirror);

@@ -95,7 +95,7 @@ static uint64_t move(int from, int to, const struct vi_id *handover, bool base_t
     if (base_there)
         pair(hashes);
     assert_int_equal(
-        ASK(r, b->ops->make(b, handover, &web, "web", SECTORS, base_there, on_done, &r)), 0);
+        ASK(r, b->ops->place(b, handover, &web, "web", SECTORS, base_there, "", on_done, &r)), 0);
     assert_int_equal(b->ops->serve(b, handover, &web, data[1], hashes[1], on_done, &serve), 0);
     assert_int_equal(ASK(mirror, a->ops->mirror(a, handover, &web, data[0], hashes[0], on_progress,
                                                 on_done, &mirror)),
@@ -145,7 +145,7 @@ static void an_enemy_is_refused(void **state)
     assert_int_equal(ASK(r, a->ops->own(a, &zero, &web, 9, on_done, &r)), VI_EPROTO);
     assert_int_equal(ASK(r, a->ops->own(a, &out, &web, 9, on_done, &r)),
                      VI_ENOTFOUND); /* not that handover's */
-    assert_int_equal(ASK(r, a->ops->make(a, &out, &web, "web", SECTORS, true, on_done, &r)),
+    assert_int_equal(ASK(r, a->ops->place(a, &out, &web, "web", SECTORS, true, "", on_done, &r)),
                      VI_EEXIST);
     pair(data);
     assert_int_equal(ASK(r, a->ops->serve(a, &out, &web, data[0], -1, on_done, &r)),

@@ -246,7 +246,7 @@ static void a_guest_returns_only_with_those_that_it_has(void **state)
     (void)state;
     assert_true(!take_first() && !take(second, "second"));
     assert_int_equal(disk_store_retire(store, &away, &disks[0], 1, WHY), 0);
-    assert_int_equal(disk_store_make(store, &back, &disks[0], "a", SECTORS, true, WHY), 0);
+    assert_int_equal(disk_store_place(store, &back, &disks[0], "a", SECTORS, true, NULL, WHY), 0);
 
     struct disk_snap kept = *disk_snap_find(store, &disks[0], &second);
     kept.by = back;
