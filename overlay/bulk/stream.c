@@ -488,26 +488,6 @@ void stream_came(struct stream *s, size_t len)
     s->in_to += len;
 }
 
-void stream_feed(struct stream *s, const uint8_t *data, size_t len, size_t *used,
-                 struct stream_event *ev)
-{
-    *used = 0;
-    for (;;) {
-        uint8_t *to;
-        size_t n;
-
-        stream_next(s, ev);
-        if (ev->kind != STREAM_NONE || *used == len)
-            return;
-        to = stream_room(s, &n);
-        if (n > len - *used)
-            n = len - *used;
-        memcpy(to, data + *used, n);
-        stream_came(s, n);
-        *used += n;
-    }
-}
-
 void stream_feed_eof(struct stream *s, struct stream_event *ev)
 {
     memset(ev, 0, sizeof *ev);

@@ -64,11 +64,7 @@ void stream_wish(struct stream *s, enum stream_form form);
 enum stream_form stream_form(const struct stream *s);
 const uint8_t *stream_token(const struct stream *s);
 
-/* Takes bytes from the connection, and sets *used. Call it again with the rest until the event is
- * STREAM_NONE and everything is used. */
-void stream_feed(struct stream *s, const uint8_t *data, size_t len, size_t *used,
-                 struct stream_event *ev);
-/* The same without a copy: receive into the room, say how many bytes came, and take events until
+/* Takes bytes from the connection: receive into the room, say how many came, and take events until
  * there is none. There is room for a whole record if the last event was STREAM_NONE. */
 uint8_t *stream_room(struct stream *s, size_t *len);
 void stream_came(struct stream *s, size_t len);

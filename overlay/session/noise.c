@@ -316,20 +316,6 @@ int noise_read(struct noise_handshake *hs, const uint8_t *msg, size_t len, uint8
     return err;
 }
 
-int noise_split(const struct noise_handshake *hs, uint8_t tx[NOISE_KEY], uint8_t rx[NOISE_KEY])
-{
-    uint8_t one[NOISE_HASH], two[NOISE_HASH];
-
-    if (hs->step != 2)
-        return VI_ESTATE;
-    noise_hkdf(hs->ck, NULL, 0, 2, one, two, NULL);
-    memcpy(hs->initiator ? tx : rx, one, NOISE_KEY);
-    memcpy(hs->initiator ? rx : tx, two, NOISE_KEY);
-    sodium_memzero(one, sizeof one);
-    sodium_memzero(two, sizeof two);
-    return 0;
-}
-
 int noise_export(const struct noise_handshake *hs, const char *label, uint8_t out[NOISE_HASH])
 {
     uint8_t other[NOISE_HASH];

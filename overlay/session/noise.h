@@ -76,9 +76,6 @@ int noise_write(struct noise_handshake *hs, const void *payload, size_t len, uin
  * hs->rs. */
 int noise_read(struct noise_handshake *hs, const uint8_t *msg, size_t len, uint8_t *out, size_t cap,
                size_t *out_len);
-/* After both messages: derives the keys to send and to receive with. Returns VI_ESTATE before
- * that. */
-int noise_split(const struct noise_handshake *hs, uint8_t tx[NOISE_KEY], uint8_t rx[NOISE_KEY]);
 /* After both messages: derives a secret of NOISE_HASH bytes for further keys. Both ends get the
  * same one, and no transport key reveals it. It is HKDF of the final chaining key with the label.
  * Returns VI_ESTATE before that. */

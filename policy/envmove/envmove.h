@@ -512,8 +512,4 @@ unsigned envmove_choose(const struct envmove_config *cfg, const struct envmove_s
                         unsigned n_hosts, bool (*fits)(void *arg, const struct vi_id *env),
                         void *arg, struct envmove_choice *out, unsigned most);
 
-/* ---- wire, for the fuzzer: walks a message or a record; 0, VI_EPROTO, VI_EVERSION ------------ */
-int envmove_message_check(const uint8_t *data, size_t len);
-int envmove_record_check(const uint8_t *data, size_t len);
-
 #endif

@@ -359,18 +359,3 @@ int envmove_record_decode(bool *is_lease, struct envmove_grant *g, struct envmov
     g->over = r.progress == IS_OVER;
     return err;
 }
-
-int envmove_message_check(const uint8_t *data, size_t len)
-{
-    static struct envmove_msg m;
-    return envmove_decode(&m, data, len);
-}
-
-int envmove_record_check(const uint8_t *data, size_t len)
-{
-    static struct envmove_grant g;
-    struct envmove_lease e;
-    struct vi_id boot;
-    bool is_lease;
-    return envmove_record_decode(&is_lease, &g, &e, &boot, data, len);
-}

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "peer/daemon/convert/guests.h"
-#include "peer/daemon/provision/core.h"
+#include "peer/daemon/provision/core_internal.h"
 
 static int save(void *arg, enum provision_record kind, const struct vi_id *key, const uint8_t *data,
                 size_t len)
@@ -175,6 +175,18 @@ static void feed(struct provision *m, struct keeper *k, const uint8_t *data, siz
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+/* Decodes a question, an answer or a record. */
+static int provision_wire_check(const uint8_t *data, size_t len)
+{
+    static struct provision_job j;
+    struct provision_question q;
+    struct provision_answer a;
+    if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len) ||
+        !provision_spec_decode(&j.spec, data, len))
+        return 0;
+    return provision_job_decode(&j, data, len);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct vi_id self = {.b = {1}};

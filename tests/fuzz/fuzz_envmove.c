@@ -109,6 +109,21 @@ static void drain(struct envmoves *s, vi_time now)
     }
 }
 
+static int envmove_message_check(const uint8_t *data, size_t len)
+{
+    static struct envmove_msg m;
+    return envmove_decode(&m, data, len);
+}
+
+static int envmove_record_check(const uint8_t *data, size_t len)
+{
+    static struct envmove_grant g;
+    struct envmove_lease e;
+    struct vi_id boot;
+    bool is_lease;
+    return envmove_record_decode(&is_lease, &g, &e, &boot, data, len);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct envmove_config c;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "overlay/bulk/stream.h"
+#include "tests/unit/overlay/bulk/stream_feed.h"
 #include "tests/unit/overlay/members.h"
 
 static struct vi_rng rng;

@@ -26,6 +26,7 @@
 #include "tests/sim/engine/seeds.h"
 #include "tests/sim/engine/tools.h"
 #include "tests/unit/gossip/trusting.h"
+#include "tests/unit/overlay/bulk/stream_feed.h"
 #include "tests/unit/overlay/members.h"
 
 static unsigned long counted, fail_at, fail_for;

@@ -555,9 +555,4 @@ bool provision_guest_next(const struct provision *m, unsigned *pos,
 /* The first of them that should run, and has a `why`. False: there is none. */
 bool provision_guest_hindered(const struct provision *m, struct provision_guest_view *out);
 
-/* ---- for tests ---- */
-
-/* For the fuzzer: decodes a question, an answer or a record. */
-int provision_wire_check(const uint8_t *data, size_t len);
-
 #endif

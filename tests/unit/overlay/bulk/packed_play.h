@@ -7,6 +7,7 @@
 #include "overlay/bulk/internal.h"
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
+#include "tests/unit/overlay/bulk/stream_feed.h"
 #include "tests/unit/overlay/members.h"
 
 /* A step is one of these in a byte, and a number in the next. */

@@ -4,6 +4,7 @@
 
 #include "overlay/bulk/stream.h"
 #include "peer/base/err.h"
+#include "tests/unit/overlay/bulk/stream_feed.h"
 #include "tests/unit/overlay/members.h"
 #include "tests/unit/unit.h"
 

@@ -3,6 +3,7 @@
 
 #include "overlay/session/noise.h"
 #include "peer/base/err.h"
+#include "tests/unit/overlay/session/noise_split.h"
 #include "tests/unit/unit.h"
 
 /* Both sides against each other; the public vectors are run by build/tests/noise_vectors. */

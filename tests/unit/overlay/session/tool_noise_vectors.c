@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "overlay/session/noise.h"
+#include "tests/unit/overlay/session/noise_split.h"
 
 #define MESSAGES 16
 #define BYTES    8192
