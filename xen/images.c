@@ -154,22 +154,28 @@ static struct entry *find(struct images *im, const char *path)
     return NULL;
 }
 
+static void note(struct entry *e, const struct stat *st)
+{
+    e->size = st->st_size;
+    e->inode = st->st_ino;
+    e->names = st->st_nlink;
+    e->mtime = st->st_mtim;
+    e->ctime = st->st_ctim;
+}
+
 /* Hashes the file. VI_EAGAIN: it changed meanwhile. */
 static int hash_file(int fd, const struct stat *before, uint8_t hash[IMAGES_HASH])
 {
     static const size_t chunk = 1 << 18;
     crypto_generichash_state st;
     struct stat after;
-    struct entry was = {.size = before->st_size,
-                        .inode = before->st_ino,
-                        .names = before->st_nlink,
-                        .mtime = before->st_mtim,
-                        .ctime = before->st_ctim};
+    struct entry was = {0};
     uint8_t *buf = malloc(chunk);
     int err = VI_EIO;
 
     if (!buf)
         return VI_ENOMEM;
+    note(&was, before);
     crypto_generichash_init(&st, NULL, 0, IMAGES_HASH);
     for (;;) {
         ssize_t n = read(fd, buf, chunk);
@@ -187,15 +193,6 @@ static int hash_file(int fd, const struct stat *before, uint8_t hash[IMAGES_HASH
 out:
     free(buf);
     return err;
-}
-
-static void note(struct entry *e, const struct stat *st)
-{
-    e->size = st->st_size;
-    e->inode = st->st_ino;
-    e->names = st->st_nlink;
-    e->mtime = st->st_mtim;
-    e->ctime = st->st_ctim;
 }
 
 static void keep(struct images *im, const char *path, const struct stat *st,

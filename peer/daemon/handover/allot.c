@@ -1,19 +1,15 @@
 /* The memory and the CPU weight with which a guest arrives. */
 #include "peer/daemon/handover/internal.h"
 
+#include "peer/base/amount.h"
 #include "peer/common/keeper/settings.h"
-
-static uint64_t at_most(uint64_t kb, uint64_t most)
-{
-    return kb < most ? kb : most;
-}
 
 uint64_t handover_boot_kb(const struct hv_description *d, const struct handover_guest *g)
 {
     uint64_t kb = g->boot_kb ? g->boot_kb : d->max_kb / 2;
     if (kb < d->target_kb && !g->boot_kb)
         kb = d->target_kb;
-    return at_most(kb, d->max_kb);
+    return vi_lesser(kb, d->max_kb);
 }
 
 /* Takes over what the source said beside the description. The guest never gets more memory than was
@@ -21,8 +17,8 @@ uint64_t handover_boot_kb(const struct hv_description *d, const struct handover_
 static void take_rest(struct hv_description *desc, const struct handover_guest *g)
 {
     uint64_t room = g->kb > desc->target_kb ? g->kb : desc->target_kb;
-    desc->boot_kb = desc->kept ? handover_boot_kb(desc, g) : at_most(g->boot_kb, desc->max_kb);
-    desc->wanted_kb = at_most(at_most(g->wanted_kb, room), desc->max_kb);
+    desc->boot_kb = desc->kept ? handover_boot_kb(desc, g) : vi_lesser(g->boot_kb, desc->max_kb);
+    desc->wanted_kb = vi_lesser(vi_lesser(g->wanted_kb, room), desc->max_kb);
     hv_options_add(desc->options, g->options);
 }
 
@@ -31,7 +27,7 @@ void handover_allot(struct daemon *d, struct hv_description *desc, const struct 
 {
     take_rest(desc, g);
     if (!net_is_member(d, from)) { /* only that was held against its lease */
-        desc->wanted_kb = at_most(desc->wanted_kb, desc->target_kb);
+        desc->wanted_kb = vi_lesser(desc->wanted_kb, desc->target_kb);
         guest_set_hosts_own(desc->options, false); /* or it could pass for one of this domain */
     }
     envs_note_home(d, desc);

@@ -140,14 +140,6 @@ void handover_frames_unpaused(struct daemon *d, const struct vi_id *id)
     tell_in(d, id, HANDOVER_DEST_OWNED, ETHERNET_ARRIVED);
 }
 
-static bool may_hold(enum handover_state s)
-{
-    return (s >= HANDOVER_SOURCE_STREAMING && s <= HANDOVER_SOURCE_GO) ||
-           s == HANDOVER_SOURCE_SYNCING || s == HANDOVER_SOURCE_SYNCED ||
-           (s >= HANDOVER_DEST_RESTORING && s <= HANDOVER_DEST_OWNED) ||
-           s == HANDOVER_DEST_COMPLETING || s == HANDOVER_DEST_COMPLETE;
-}
-
 /* A handover may end after the guest's next one has begun. The frames belong to that one then. */
 static void tell_if_latest(struct daemon *d, const struct handover_effect *fx,
                            enum ethernet_pause step)
@@ -156,7 +148,7 @@ static void tell_if_latest(struct daemon *d, const struct handover_effect *fx,
     unsigned pos = 0;
 
     while (handover_next(d->handovers, &pos, &v))
-        if (!v.over && may_hold(v.state) && !vi_id_equal(&v.id, &fx->id) &&
+        if (!v.over && handover_leads_to_unpause(v.state) && !vi_id_equal(&v.id, &fx->id) &&
             vi_id_equal(&v.guest->uuid, &fx->guest->uuid))
             return;
     tell_switches_of_pause(d, fx->guest, step);

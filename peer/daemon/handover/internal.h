@@ -274,6 +274,8 @@ unsigned handover_disk_streams(const struct daemon *d);
 /* waits.c */
 void handover_downtime_begins(struct transit *t); /* t may be NULL */
 bool handover_is_suspended_in_vain(const struct daemon *d, const struct handover_view *v);
+/* Is a handover in this state on its way to unpausing the guest at the destination? */
+bool handover_leads_to_unpause(enum handover_state s);
 void handover_warn(struct daemon *d, vi_time now);
 /* Has the handover stood still for a while, and is the other host not known to live? */
 bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v);

@@ -134,7 +134,7 @@ void handover_downtime_begins(struct transit *t)
         t->quiet_until = daemon_now() + QUIET_FOR;
 }
 
-static bool leads_to_unpause(enum handover_state s)
+bool handover_leads_to_unpause(enum handover_state s)
 {
     return (s >= HANDOVER_SOURCE_STREAMING && s <= HANDOVER_SOURCE_GO) ||
            s == HANDOVER_SOURCE_SYNCING || s == HANDOVER_SOURCE_SYNCED ||
@@ -153,7 +153,7 @@ bool handover_in_downtime(const struct daemon *d)
          t++) {
         if (!t->used || !t->quiet_until || !handover_find(d->handovers, &t->id, &v))
             continue;
-        if (daemon_now() >= t->quiet_until || !leads_to_unpause(v.state) ||
+        if (daemon_now() >= t->quiet_until || !handover_leads_to_unpause(v.state) ||
             survive_find(d->survive, &v.guest->uuid, &protected))
             return false;
         any = true;

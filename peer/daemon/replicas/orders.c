@@ -196,7 +196,7 @@ void replicas_do_stop(struct daemon *d, struct rpc_call *call)
         return;
 
     struct replication *r = replication_of_call(d, call);
-    if (r && replicas_set_stopped(d, r, true))
+    if (r && replicas_stop(d, r))
         refuse_for_store(d, call);
     else if (r)
         answer(d, call, r);
@@ -235,7 +235,7 @@ void replicas_do_remove(struct daemon *d, struct rpc_call *call)
 
     struct replication_record next = r->is;
     next.is_stopped = next.is_removed = true;
-    if (replicas_set_stopped(d, r, true) || !replication_put(d, &next)) {
+    if (replicas_stop(d, r) || !replication_put(d, &next)) {
         refuse_for_store(d, call);
         return;
     }

@@ -211,12 +211,12 @@ void replication_reschedule(struct daemon *d, struct replication *r)
         schedule_recall(&r->schedule, &guest->schedule, daemon_now(), age_of(d, guest));
 }
 
-int replicas_set_stopped(struct daemon *d, struct replication *r, bool stopped)
+int replicas_stop(struct daemon *d, struct replication *r)
 {
     struct replication_record next = r->is;
     struct replica *guest;
 
-    next.is_stopped = stopped;
+    next.is_stopped = true;
     next.is_found = false;
     if (!replication_put(d, &next))
         return VI_EIO;
@@ -224,11 +224,10 @@ int replicas_set_stopped(struct daemon *d, struct replication *r, bool stopped)
     r->problem[0] = '\0';
     replication_reschedule(d, r);
     LIST_FOREACH (guest, &r->replicas, link)
-        if (stopped && guest->round)
+        if (guest->round)
             round_cancel(guest->round);
     replication_answer(d, r);
-    if (stopped)
-        survey_take_leave(d, r, false);
+    survey_take_leave(d, r, false);
     return 0;
 }
 
@@ -365,7 +364,7 @@ static void follow_adoptions(struct daemon *d)
         memcpy(next.name, e->def.name, sizeof next.name);
         memcpy(next.home, e->def.home, sizeof next.home);
         if (replicas_of_env(d, &next.env) || replication_put(d, &next))
-            (void)replicas_set_stopped(d, r, true);
+            (void)replicas_stop(d, r);
     }
 }
 

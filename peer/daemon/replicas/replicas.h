@@ -116,8 +116,8 @@ bool replicas_were_sent(const struct found_guest *g, const struct vi_id *env, co
 
 /* Begins its schedule anew, from the ages of its points. */
 void replication_reschedule(struct daemon *d, struct replication *r);
-/* Ends its rounds, also after a restart, or lets them go on. Returns the store's error. */
-int replicas_set_stopped(struct daemon *d, struct replication *r, bool stopped);
+/* Ends its rounds, also after a restart. Returns the store's error. */
+int replicas_stop(struct daemon *d, struct replication *r);
 
 /* ---- for peer.c, wiring.c and methods.c ---- */
 

@@ -187,7 +187,7 @@ static bool take_apart(struct disk_set_work *w)
     for (unsigned i = 0; i < w->set.n; i++)
         all[i] = &w->saving[i].snapshot;
     int err = snapshots_take(all, w->set.n, &h->store_lock, why, sizeof why);
-    return !err || disk_set_fail(w, err, "%s", why);
+    return !err || disk_job_fail(w->job, err, "%s", why);
 }
 
 static int check_snapshot(struct disk_set_work *w, struct snapshot *s, char *why, size_t cap)

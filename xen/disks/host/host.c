@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,6 +32,17 @@ int disk_thread(pthread_t *thread, void *(*run)(void *), void *arg)
     err = pthread_create(thread, NULL, run, arg) ? VI_ENOMEM : 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return err;
+}
+
+struct timespec disk_deadline(clockid_t clock, vi_time wait)
+{
+    struct timespec at;
+
+    clock_gettime(clock, &at);
+    at.tv_nsec += wait % VI_SEC * 1000;
+    at.tv_sec += wait / VI_SEC + at.tv_nsec / 1000000000;
+    at.tv_nsec %= 1000000000;
+    return at;
 }
 
 struct disk_job *disk_job_new(struct disk_host *h, hv_done *done, void *arg, int *err)
@@ -143,6 +155,19 @@ void disk_job_done(struct disk_job *j)
         j->done(j->arg, j->err, why);
     free(j->list);
     free(j);
+}
+
+bool disk_job_fail(struct disk_job *j, int err, const char *fmt, ...)
+{
+    va_list words;
+    if (j->err)
+        return false;
+
+    j->err = err;
+    va_start(words, fmt);
+    vsnprintf(j->why, sizeof j->why, fmt, words);
+    va_end(words);
+    return false;
 }
 
 void disk_job_later(struct disk_job *j, int err, const char *why)

@@ -32,7 +32,7 @@
 
 static bool fail_disk(struct disk_set_work *w, unsigned i, int err, const char *why)
 {
-    return disk_set_fail(w, err, "disk %s: %s", w->saving[i].name, why);
+    return disk_job_fail(w->job, err, "disk %s: %s", w->saving[i].name, why);
 }
 
 /* ---- preparing, in the store's thread */
@@ -110,7 +110,7 @@ static bool look_up(struct disk_set_work *w, unsigned i)
     enum disk_hold hold;
 
     if (!r || r->kind != DISK_TRUE)
-        return disk_set_fail(w, VI_ENOTFOUND,
+        return disk_job_fail(w->job, VI_ENOTFOUND,
                              "this host hasn't the primary copy of one of its disks");
     memcpy(k->name, r->name, sizeof k->name);
     if (r->sectors != w->set.disk[i].sectors)
@@ -191,7 +191,7 @@ static bool take_snapshots(struct disk_set_work *w)
 
     /* LVM may have suspended this volume. Other snapshots of plain files are taken in the loop. */
     if (err && (stalled_in(w->saving[0].at.path, NULL, 0) || !w->job->host->devices->are_blocks))
-        return disk_set_fail(w, err, "%s", why);
+        return disk_job_fail(w->job, err, "%s", why);
     if (err) {
         vi_log(VI_LOG_WARN, "disk", "a backup does without thin snapshots: %s", why);
         if (!do_without_lvm(w))
@@ -223,9 +223,10 @@ static bool check_snapshots(struct disk_set_work *w)
 bool backup_may_go_on(struct disk_set_work *w)
 {
     if (w->gives_way && w->round && !w->is_detached)
-        return disk_set_fail(w, VI_EAGAIN, "its round has given way to a migration or a standby");
+        return disk_job_fail(w->job, VI_EAGAIN,
+                             "its round has given way to a migration or a standby");
     if (w->gives_way && !w->round)
-        return disk_set_fail(w, VI_ECANCELED,
+        return disk_job_fail(w->job, VI_ECANCELED,
                              "the guest needs a new standby copy, which comes first: try again");
     return disk_set_agent_stays(w) &&
            (vi_clock_boottime() - w->checked_at < LOOK_EVERY || check_snapshots(w));
@@ -242,7 +243,7 @@ bool backup_read(struct disk_set_work *w, unsigned i, size_t len, uint64_t at)
                    : w->job->host->devices->read_snapshot(w, s, len, at);
     if (!well && check_snapshots(w)) {
         disk_history_note_failure(w->job->host->store);
-        disk_set_fail(w, VI_EIO, "disk %s can't be read at %llu MiB", w->saving[i].name,
+        disk_job_fail(w->job, VI_EIO, "disk %s can't be read at %llu MiB", w->saving[i].name,
                       (unsigned long long)(at >> 20));
     }
     return well;
@@ -406,7 +407,7 @@ static bool send_disk(struct disk_set_work *w, unsigned i)
                     calloc(BACKUP_GRAINS_MAX / 8, 1), NULL};
     struct backup_record disk = {BACKUP_DISK, i, w->saving[i].sector_size, m.size};
     if (!m.bits)
-        return disk_set_fail(w, VI_ENOMEM, "out of memory");
+        return disk_job_fail(w->job, VI_ENOMEM, "out of memory");
 
     find_mapped(w, &m);
     bool well = search(w, &m) && send_runs(w, &m, BACKUP_EXTENT) && send_record(w, disk, NULL) &&
@@ -501,7 +502,7 @@ static int begin(struct disks *s, struct round_source *round, const struct disk_
     w->job->progress = taken;
     w->round = round;
     if (copied)
-        disk_set_fail(w, VI_EAGAIN, "a disk of it is being copied: try again");
+        disk_job_fail(w->job, VI_EAGAIN, "a disk of it is being copied: try again");
     for (unsigned i = 0; i < w->set.n; i++) {
         struct disk_saving *k = &w->saving[i];
         k->file = k->memory = k->snapshot.fd = k->snapshot.room_fd = -1;

@@ -6,6 +6,7 @@
 #define XEN_DISK_HOST_INTERNAL_H
 
 #include <pthread.h>
+#include <time.h>
 
 #include "xen/disks/host/host.h"
 #include "xen/disks/host/host_keep.h"
@@ -211,14 +212,18 @@ struct disk_job *disk_job_dequeue(struct disk_host *h, struct disk_job **place);
 void disk_job_finish(struct disk_job *j);
 /* Answers the job and frees it. Call it from the loop, but not inside a call from outside. */
 void disk_job_done(struct disk_job *j);
-void disk_job_later(struct disk_job *j, int err,
-                    /* Answers the job with this result in the loop's next iteration. */
-                    const char *why);
+/* Sets the job's result, unless it has an error already. Returns false. */
+bool disk_job_fail(struct disk_job *j, int err, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Answers the job with this result in the loop's next iteration. */
+void disk_job_later(struct disk_job *j, int err, const char *why);
 /* Has the store's thread make a copy for another host with j->work, once no other standby copy of
  * the disk is being served. */
 void disk_job_make(struct disk_job *j);
 /* starts a thread that receives no signals */
 int disk_thread(pthread_t *thread, void *(*run)(void *), void *arg);
+/* The end of a wait that begins now, as the functions of pthread take it. */
+struct timespec disk_deadline(clockid_t clock, vi_time wait);
 /* disk_store_set_sector_size(), from a copy's thread. */
 int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const struct vi_id *id,
                               unsigned size, char *why, size_t cap);

@@ -7,21 +7,10 @@
 #include "xen/disks/copy/keep.h"
 #include "xen/disks/host/host_internal.h"
 
-#define DRAFT_WAIT_MS   3000 /* well below FREEZE_MS */
-#define HURRIED_WAIT_MS 250
-#define TOLD_WAIT_MS    10000
-#define TELL_AGAIN      (2 * VI_SEC)
-
-static struct timespec in_ms(long ms)
-{
-    struct timespec at;
-
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    at.tv_nsec += ms % 1000 * 1000000;
-    at.tv_sec += ms / 1000 + at.tv_nsec / 1000000000;
-    at.tv_nsec %= 1000000000;
-    return at;
-}
+#define DRAFT_WAIT   (3 * VI_SEC) /* well below FREEZE_MS */
+#define HURRIED_WAIT (250 * VI_MSEC)
+#define TOLD_WAIT    (10 * VI_SEC)
+#define TELL_AGAIN   (2 * VI_SEC)
 
 /* ---- with the host's lock */
 
@@ -85,7 +74,8 @@ void keep_end(struct disk_way *w)
 
 void keep_draft(struct disk_host *h, const struct disk_snap *snap, bool *hurries)
 {
-    const struct timespec until = in_ms(*hurries ? HURRIED_WAIT_MS : DRAFT_WAIT_MS);
+    const struct timespec until =
+        disk_deadline(CLOCK_MONOTONIC, *hurries ? HURRIED_WAIT : DRAFT_WAIT);
 
     pthread_mutex_lock(&h->lock);
     struct disk_way *w = holder_of(h, &snap->disk);
@@ -144,7 +134,7 @@ static bool all_have_heard(const struct disk_host *h, const struct snap_order *o
 
 void keep_await(struct disk_host *h, const struct snap_order *o)
 {
-    const struct timespec until = in_ms(TOLD_WAIT_MS);
+    const struct timespec until = disk_deadline(CLOCK_MONOTONIC, TOLD_WAIT);
 
     pthread_mutex_lock(&h->lock);
     while (!all_have_heard(h, o) && await_news(h, &until))

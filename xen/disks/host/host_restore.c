@@ -40,7 +40,7 @@ static void allocate(struct disk_job *j)
 
 static bool cannot_write(struct disk_set_work *w, unsigned i)
 {
-    return disk_set_fail(w, VI_EIO, "disk %s can't be written: %s", w->set.disk[i].name,
+    return disk_job_fail(w->job, VI_EIO, "disk %s can't be written: %s", w->set.disk[i].name,
                          strerror(errno));
 }
 
@@ -77,8 +77,8 @@ static bool pool_allows(struct target *t, const char *path, size_t len)
 static bool write_data(struct disk_set_work *w, struct target *t, const struct backup_record *r)
 {
     if (t->thin && !pool_allows(t, t->at.path, r->length))
-        return disk_set_fail(
-            w, VI_EFULL,
+        return disk_job_fail(
+            w->job, VI_EFULL,
             "the storage for disk %s is nearly full, or fails: name another with `--storage`",
             w->set.disk[r->disk].name);
     w->is_changed = true;
@@ -103,7 +103,8 @@ static bool receive(struct disk_set_work *w, struct target *targets)
     while (disk_set_agent_stays(w) &&
            disk_set_transfer(w, false, head, sizeof head, disk_set_agent_stays)) {
         if (backup_record_decode(&r, head, sectors, w->set.n) || r.kind == BACKUP_FAILED)
-            return disk_set_fail(w, VI_EPROTO, "the command has sent something that isn't valid");
+            return disk_job_fail(w->job, VI_EPROTO,
+                                 "the command has sent something that isn't valid");
         if (r.kind == BACKUP_DONE)
             return true;
         if (r.kind == BACKUP_DISK)
@@ -188,7 +189,7 @@ static void filled(struct disk_job *j)
 {
     for (unsigned i = 0; i < j->set->set.n; i++)
         if (disk_way_running(j->host, &j->set->set.disk[i].id))
-            disk_set_fail(j->set, VI_ESTATE, "disk %s is being copied", j->set->set.disk[i].name);
+            disk_job_fail(j, VI_ESTATE, "disk %s is being copied", j->set->set.disk[i].name);
     disk_job_submit(j, commit, committed);
 }
 

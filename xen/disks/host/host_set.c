@@ -60,16 +60,16 @@ static void judge(struct disk_set_work *w)
     for (const struct disk_set_work *other = h->sets; other; other = other->next)
         n++;
     if (n >= DISK_SETS_MAX)
-        disk_set_fail(w, VI_EFULL, "this host has %d backups and restores under way: try again",
-                      DISK_SETS_MAX);
+        disk_job_fail(w->job, VI_EFULL,
+                      "this host has %d backups and restores under way: try again", DISK_SETS_MAX);
 
     for (unsigned i = 0; i < w->set.n; i++) {
         const struct vi_id *id = &w->set.disk[i].id;
         if (find(h, id, &place) || disk_being_made(h, id))
-            disk_set_fail(w, VI_ESTATE, "a disk of it is being backed up or made already");
+            disk_job_fail(w->job, VI_ESTATE, "a disk of it is being backed up or made already");
         for (unsigned k = 0; k < i; k++)
             if (vi_id_equal(id, &w->set.disk[k].id))
-                disk_set_fail(w, VI_EINVAL, "a disk is named twice");
+                disk_job_fail(w->job, VI_EINVAL, "a disk is named twice");
     }
 }
 
@@ -126,19 +126,6 @@ void disk_set_end(struct disk_job *j)
 
 /* ---- for the thread that has the job */
 
-bool disk_set_fail(struct disk_set_work *w, int err, const char *fmt, ...)
-{
-    va_list words;
-    if (w->job->err)
-        return false;
-
-    w->job->err = err;
-    va_start(words, fmt);
-    vsnprintf(w->job->why, sizeof w->job->why, fmt, words);
-    va_end(words);
-    return false;
-}
-
 bool disk_set_agent_ends(const struct disk_set_work *w)
 {
     struct disk_host *h = w->job->host;
@@ -151,7 +138,7 @@ bool disk_set_agent_ends(const struct disk_set_work *w)
 bool disk_set_agent_stays(struct disk_set_work *w)
 {
     return !disk_set_agent_ends(w) ||
-           disk_set_fail(w, VI_ECANCELED, "Violin is being stopped on the guest's host");
+           disk_job_fail(w->job, VI_ECANCELED, "Violin is being stopped on the guest's host");
 }
 
 struct waiting {
@@ -164,7 +151,7 @@ static bool may_wait(void *arg, vi_time silence)
     const struct waiting *x = arg;
 
     if (silence > SILENCE_MOST)
-        return disk_set_fail(x->w, VI_ETIMEDOUT, "the command has stood still for %d minutes",
+        return disk_job_fail(x->w->job, VI_ETIMEDOUT, "the command has stood still for %d minutes",
                              (int)(SILENCE_MOST / VI_MIN));
     return x->go_on(x->w);
 }
@@ -176,6 +163,6 @@ bool disk_set_transfer(struct disk_set_work *w, bool sends, void *data, size_t l
     int err = disk_socket_pass(w->fd, sends, data, len, LOOK_MS, may_wait, &x);
 
     if (err == VI_EIO)
-        return disk_set_fail(w, VI_ECANCELED, "the command has ended, or can't be reached");
+        return disk_job_fail(w->job, VI_ECANCELED, "the command has ended, or can't be reached");
     return !err;
 }

@@ -54,9 +54,6 @@ struct disk_set_work *disk_set_begin(struct disks *s, const struct disk_set *set
                                      hv_done *done, void *arg, int *err);
 /* Frees the job's work, and answers the job. */
 void disk_set_end(struct disk_job *j);
-/* Sets the job's result, unless it has an error already. Returns false. */
-bool disk_set_fail(struct disk_set_work *w, int err, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
 /* Sends or receives all bytes. go_on is asked before each wait, which lasts a second at most. */
 bool disk_set_transfer(struct disk_set_work *w, bool sends, void *data, size_t len,
                        bool (*go_on)(struct disk_set_work *w));

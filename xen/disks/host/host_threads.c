@@ -53,11 +53,7 @@ static void tell_synced(struct disk_way *w)
 /* Waits at most this long for what the loop wants. */
 static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_nsec += ms * 1000000;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
+    const struct timespec until = disk_deadline(CLOCK_MONOTONIC, ms * VI_MSEC);
 
     pthread_mutex_lock(&w->host->lock);
     if (!w->stop && !w->want_finish && !w->written && ms)

@@ -213,12 +213,7 @@ static bool try_to_pass(struct disk_host *h, const struct vi_id *disk, bool has_
 
 static bool try_to_hold(struct disk_host *h)
 {
-    struct timespec until;
-
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_nsec += JOIN_LOOK * 1000;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
+    const struct timespec until = disk_deadline(CLOCK_REALTIME, JOIN_LOOK);
     return !pthread_mutex_timedlock(&h->store_lock, &until);
 }
 

@@ -51,7 +51,8 @@ void clones_admit(struct disk_set_work *w)
     for (const struct disk_of_set *k = w->set.disk; k < w->set.disk + w->set.n; k++) {
         has_any |= has_origin(k);
         if (has_origin(k) && is_busy(w->job->host, &k->origin))
-            disk_set_fail(w, VI_ESTATE, "a disk of the original is being copied: try again later");
+            disk_job_fail(w->job, VI_ESTATE,
+                          "a disk of the original is being copied: try again later");
     }
     w->clones = has_any && !w->job->err;
 }
@@ -133,5 +134,5 @@ void clones_make(struct disk_set_work *w)
 
     w->clones = false;
     if (err)
-        disk_set_fail(w, err, "%s", why);
+        disk_job_fail(w->job, err, "%s", why);
 }

@@ -12,23 +12,9 @@
 #define SILENCE_MOST  (10 * VI_MIN) /* the daemons notice a cut link much sooner */
 #define CHUNK_SECTORS (ROUND_CHUNK / DISK_SECTOR)
 
-bool round_fail(struct round_line *l, int err, const char *fmt, ...)
-{
-    va_list words;
-
-    if (l->job->err)
-        return false;
-
-    l->job->err = err;
-    va_start(words, fmt);
-    vsnprintf(l->job->why, sizeof l->job->why, fmt, words);
-    va_end(words);
-    return false;
-}
-
 bool round_is_out_of_order(struct round_line *l)
 {
-    return round_fail(l, VI_EPROTO, "the other host has sent something that isn't valid");
+    return disk_job_fail(l->job, VI_EPROTO, "the other host has sent something that isn't valid");
 }
 
 static bool may_wait(void *line, vi_time silence)
@@ -41,9 +27,9 @@ static bool may_wait(void *line, vi_time silence)
     pthread_mutex_unlock(&h->lock);
 
     if (ends)
-        return round_fail(l, VI_ECANCELED, "Violin is being stopped");
+        return disk_job_fail(l->job, VI_ECANCELED, "Violin is being stopped");
     if (silence > SILENCE_MOST)
-        return round_fail(l, VI_ETIMEDOUT, "the other host has stalled");
+        return disk_job_fail(l->job, VI_ETIMEDOUT, "the other host has stalled");
     return !l->job->err && (!l->may_wait || l->may_wait(l->job));
 }
 
@@ -51,7 +37,7 @@ bool round_pass(struct round_line *l, bool sends, void *data, size_t len)
 {
     if (disk_socket_pass(l->fd, sends, data, len, LOOK_MS, may_wait, l)) {
         l->is_torn |= sends;
-        return round_fail(l, VI_ECANCELED, "the round's stream has broken off");
+        return disk_job_fail(l->job, VI_ECANCELED, "the round's stream has broken off");
     }
     l->bytes += len;
     return true;
@@ -75,7 +61,7 @@ static bool take_failure(struct round_line *l)
 
     text[l->heard.length] = '\0';
     vi_text_make_printable(text);
-    return round_fail(l, l->heard.offset ? VI_EAGAIN : VI_EREFUSED, "%s", text);
+    return disk_job_fail(l->job, l->heard.offset ? VI_EAGAIN : VI_EREFUSED, "%s", text);
 }
 
 bool round_hear(struct round_line *l)
@@ -99,7 +85,7 @@ bool round_expect(struct round_line *l, enum round_kind kind)
 bool round_use_key(struct round_line *l, const uint8_t key[DISK_KEY])
 {
     return disk_hasher_set_key(&l->hasher, key) ||
-           round_fail(l, VI_EUNSUPPORTED, "AES-GCM can't be set up");
+           disk_job_fail(l->job, VI_EUNSUPPORTED, "AES-GCM can't be set up");
 }
 
 /* ---- ranges */

@@ -44,9 +44,6 @@ struct round_line {
     uint8_t brought[ROUND_BRINGS];
 };
 
-/* Sets the job's result, unless it has an error already. */
-bool round_fail(struct round_line *l, int err, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
 bool round_is_out_of_order(struct round_line *l);
 bool round_pass(struct round_line *l, bool sends, void *data, size_t len);
 bool round_say(struct round_line *l, struct round_record r, const void *brings);

@@ -39,7 +39,8 @@ static struct disk_host *host_of(const struct pull *p)
 
 static bool storage_fails(struct pull *p)
 {
-    (void)round_fail(p->line, VI_EIO, "the receiver's storage has failed: %s", strerror(errno));
+    (void)disk_job_fail(p->line->job, VI_EIO, "the receiver's storage has failed: %s",
+                        strerror(errno));
     disk_history_note_failure(host_of(p)->store);
     return false;
 }
@@ -67,7 +68,7 @@ bool pull_open(struct pull *p)
     p->reader = disk_open_direct(volume.path);
     p->writer = open(volume.path, O_RDWR | O_CLOEXEC);
     if (!p->scratch || p->reader < 0 || p->writer < 0)
-        return round_fail(p->line, VI_EIO, "%.128s can't be opened", volume.path);
+        return disk_job_fail(p->line->job, VI_EIO, "%.128s can't be opened", volume.path);
 
     (void)posix_fadvise(p->writer, 0, 0, POSIX_FADV_RANDOM);
     return true;
@@ -102,7 +103,7 @@ static bool pay_for(struct pull *p, uint64_t at, size_t len)
         int err = disk_point_charge(host_of(p)->store, p->volume, p->quota, &more, why, sizeof why);
         disk_turn_end(host_of(p));
         if (err)
-            return round_fail(p->line, err, "%s", why);
+            return disk_job_fail(p->line->job, err, "%s", why);
         p->credit += more;
     }
     p->credit -= sectors;
@@ -165,7 +166,7 @@ static bool ask(struct pull *p, struct window *w, struct marks *m)
     size_t len = q->range.length;
     w->bytes += len;
     if (!(q->data = aligned_alloc(DISK_SECTOR_MAX, roundup(len, (size_t)DISK_SECTOR_MAX))))
-        return round_fail(p->line, VI_ENOMEM, "out of memory");
+        return disk_job_fail(p->line->job, VI_ENOMEM, "out of memory");
 
     q->is_unreadable = !file_read_all_at(p->reader, q->data, len, q->range.offset);
     if (q->is_unreadable) {

@@ -139,7 +139,7 @@ static bool pull_changes(struct round_target *t, struct pull *p, bool *has_base)
     struct marks changed;
 
     if (!marks_init(&changed, t->line.sectors))
-        return round_fail(&t->line, VI_ENOMEM, "out of memory");
+        return disk_job_fail(t->line.job, VI_ENOMEM, "out of memory");
 
     bool well = find_changes(t, p->volume.place, &changed);
     *has_base = t->line.heard.offset != 0;
@@ -156,7 +156,7 @@ static bool verify_range(struct round_target *t, struct pull *p, struct disk_ran
     struct marks part;
 
     if (!marks_init(&part, t->line.sectors))
-        return round_fail(&t->line, VI_ENOMEM, "out of memory");
+        return disk_job_fail(t->line.job, VI_ENOMEM, "out of memory");
 
     round_mark(&part, r);
     bool well = pull(t, p, &part);

@@ -106,7 +106,7 @@ static bool tell_changes(struct disk_set_work *w, struct round_line *l, unsigned
     bool well = true;
 
     if (!marks_init(&changed, l->sectors))
-        return round_fail(l, VI_ENOMEM, "out of memory");
+        return disk_job_fail(l->job, VI_ENOMEM, "out of memory");
 
     if (w->thin)
         mark_by_pool(w, l, i, &changed, &disk);

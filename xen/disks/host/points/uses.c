@@ -15,14 +15,14 @@ static bool open_volume(struct disk_set_work *w, unsigned i)
     int err = disk_point_select(s, &w->set, i, &v, why, sizeof why);
 
     if (err)
-        return disk_set_fail(w, err, "%s", why);
+        return disk_job_fail(w->job, err, "%s", why);
 
     memcpy(k->name, w->set.disk[i].name, sizeof k->name);
     memcpy(k->snapshot.room, disk_point_path(s, v).path, sizeof k->snapshot.room);
     k->sector_size = v.point->is.disk[v.place].sector_size;
     k->file = zeros_open_holes(k->snapshot.room, NULL);
     k->snapshot.fd = disk_open_direct(k->snapshot.room);
-    return k->snapshot.fd >= 0 || disk_set_fail(w, VI_EIO, "the point can't be opened");
+    return k->snapshot.fd >= 0 || disk_job_fail(w->job, VI_EIO, "the point can't be opened");
 }
 
 void point_backup_begin(struct disk_set_work *w)
