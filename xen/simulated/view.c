@@ -124,10 +124,9 @@ static int open_view(struct sim_job *j)
     const struct sim_guest *g = sim_model_find(s->model, j->domid, &j->uuid);
     char prefix[sizeof s->dir + sizeof "/xenconsole."];
 
-    if (!g || g->state == HV_SUSPENDED) {
-        snprintf(j->detail, sizeof j->detail, g ? HV_VIEW_SUSPENDED : "the guest is gone");
-        return g ? VI_EAGAIN : VI_ENOTFOUND;
-    }
+    if (!g || g->state == HV_SUSPENDED)
+        return vi_fail(g ? VI_EAGAIN : VI_ENOTFOUND, j->detail, sizeof j->detail,
+                       g ? HV_VIEW_SUSPENDED : "the guest is gone");
     if (j->view.screen && g->cfg.type != HV_HVM)
         return vi_fail(VI_EUNSUPPORTED, j->detail, sizeof j->detail, HV_NO_SCREEN);
     if (j->view.screen)

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 static int take_fd(int *fd)
 {
@@ -57,10 +57,8 @@ static int dial(struct disk_line *l, enum disk_way way, char *why, size_t cap)
 {
     struct disk_stream *s = &l->stream[way - DISK_DATA];
     int fd = fd_for(l, way);
-    if (fd < 0) {
-        snprintf(why, cap, "this process has no file descriptor left");
-        return VI_EIO;
-    }
+    if (fd < 0)
+        return vi_fail(VI_EIO, why, cap, "this process has no file descriptor left");
     l->purpose[VI_ID_SIZE] = (uint8_t)way;
     s->dial = net_dial(l->d, &l->peer, l->purpose, l->purpose_len, fd, l->bandwidth, on_stream_done,
                        s, why, cap);
@@ -86,10 +84,8 @@ static bool pair(int *ours, int *agents)
 int disk_line_dial(struct disk_line *l, char *why, size_t cap)
 {
     int err;
-    if (!pair(&l->fd, &l->agent_fd) || (l->hashes && !pair(&l->hash_fd, &l->agent_hash_fd))) {
-        snprintf(why, cap, "no socket pair can be made for its stream");
-        return VI_EIO;
-    }
+    if (!pair(&l->fd, &l->agent_fd) || (l->hashes && !pair(&l->hash_fd, &l->agent_hash_fd)))
+        return vi_fail(VI_EIO, why, cap, "no socket pair can be made for its stream");
     err = dial(l, l->source ? DISK_DATA : DISK_REPLIES, why, cap);
     return err || l->source || !l->hashes ? err : dial(l, DISK_HASHES, why, cap);
 }

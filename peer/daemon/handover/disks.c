@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/handover/old_copies.h"
 #include "policy/survive/survive.h"
@@ -22,17 +22,15 @@ static int offer_one(struct daemon *d, const struct hv_disk *disk, struct handov
 {
     const struct disk_info *here = host_disk(d, &disk->id);
     struct handover_disk *k;
-    if (g->n_disks == HANDOVER_DISKS) {
-        snprintf(why, cap, "it has more than %d disks that would have to migrate with it",
-                 HANDOVER_DISKS);
-        return VI_EUNSUPPORTED;
-    }
-    if (!here || here->record.kind != DISK_TRUE) {
-        snprintf(why, cap, "its disk %s %s", disk->vdev,
-                 here ? "has no primary copy here; `violin disk list` shows the copies"
-                      : "was removed, or isn't known to this host yet: see `violin disk list`");
-        return here ? VI_ESTATE : VI_EAGAIN;
-    }
+    if (g->n_disks == HANDOVER_DISKS)
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "it has more than %d disks that would have to migrate with it",
+                       HANDOVER_DISKS);
+    if (!here || here->record.kind != DISK_TRUE)
+        return vi_fail(
+            here ? VI_ESTATE : VI_EAGAIN, why, cap, "its disk %s %s", disk->vdev,
+            here ? "has no primary copy here; `violin disk list` shows the copies"
+                 : "was removed, or isn't known to this host yet: see `violin disk list`");
     k = &g->disks[g->n_disks++];
     memset(k, 0, sizeof *k);
     k->id = disk->id;
@@ -151,26 +149,22 @@ static int admit_one(struct daemon *d, const struct vi_id *peer, const struct ha
 {
     const struct disk_info *here = host_disk(d, &k->id);
     bool adopted = here && here->record.below[0];
-    if (here && disk_kind_has_device(here->record.kind)) {
-        snprintf(why, cap,
-                 here->record.kind == DISK_TRUE ? "the primary copy of its disk %s is here already"
-                                                : "another migration is bringing its disk %s here",
-                 here->record.name);
-        return VI_EEXIST;
-    }
-    if (here && here->record.kind == DISK_STANDBY && !net_is_member(d, peer)) {
-        snprintf(why, cap, "a protected guest of this domain has a disk with the same id");
-        return VI_EEXIST;
-    }
+    if (here && disk_kind_has_device(here->record.kind))
+        return vi_fail(VI_EEXIST, why, cap,
+                       here->record.kind == DISK_TRUE
+                           ? "the primary copy of its disk %s is here already"
+                           : "another migration is bringing its disk %s here",
+                       here->record.name);
+    if (here && here->record.kind == DISK_STANDBY && !net_is_member(d, peer))
+        return vi_fail(VI_EEXIST, why, cap,
+                       "a protected guest of this domain has a disk with the same id");
     /* The agent enlarges a smaller copy. Another domain has no say in the operator's files. */
     bool fits = here && (here->record.sectors == k->sectors ||
                          (here->record.sectors < k->sectors && net_is_member(d, peer)));
-    if (adopted && !fits) {
-        snprintf(why, cap,
-                 "the stale copy of its disk there has another size: `violin disk remove %s`",
-                 here->record.name);
-        return VI_EUNSUPPORTED;
-    }
+    if (adopted && !fits)
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "the stale copy of its disk there has another size: `violin disk remove %s`",
+                       here->record.name);
     /* Hashes find the differences of any copy. */
     bool builds = fits && may_build_on(d, peer, &here->record, k);
     if (builds)
@@ -201,24 +195,20 @@ static int judge_offered_disks(struct daemon *d, const struct vi_id *peer,
         err = admit_one(d, peer, &g->disks[i], &sectors, &bases[i], why, cap);
     if (err)
         return err;
-    if (host_disks(d)->n + g->n_disks > DISKS_MAX) {
-        snprintf(why, cap, "this host has %u disks already, and %d is the limit", host_disks(d)->n,
-                 DISKS_MAX);
-        return VI_EFULL;
-    }
-    if (sectors && sectors + promised > host_disks(d)->room) {
-        snprintf(why, cap,
-                 "its disks need %" PRIu64 " MiB, and this host has %" PRIu64 " MiB free for disks",
-                 sectors / 2048,
-                 (host_disks(d)->room > promised ? host_disks(d)->room - promised : 0) / 2048);
-        return VI_EFULL;
-    }
+    if (host_disks(d)->n + g->n_disks > DISKS_MAX)
+        return vi_fail(VI_EFULL, why, cap, "this host has %u disks already, and %d is the limit",
+                       host_disks(d)->n, DISKS_MAX);
+    if (sectors && sectors + promised > host_disks(d)->room)
+        return vi_fail(
+            VI_EFULL, why, cap,
+            "its disks need %" PRIu64 " MiB, and this host has %" PRIu64 " MiB free for disks",
+            sectors / 2048,
+            (host_disks(d)->room > promised ? host_disks(d)->room - promised : 0) / 2048);
     /* This handover's own streams are counted already. */
-    if (handover_disk_streams(d) > BULK_STREAMS_MAX - STREAMS_ELSE) {
-        snprintf(why, cap, "at most %d disks can be copied to and from this host at a time",
-                 (BULK_STREAMS_MAX - STREAMS_ELSE) / 2);
-        return VI_EFULL;
-    }
+    if (handover_disk_streams(d) > BULK_STREAMS_MAX - STREAMS_ELSE)
+        return vi_fail(VI_EFULL, why, cap,
+                       "at most %d disks can be copied to and from this host at a time",
+                       (BULK_STREAMS_MAX - STREAMS_ELSE) / 2);
     return 0;
 }
 

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "overlay/bulk/leftovers.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/images/images.h"
 #include "peer/daemon/core/rpc_fields.h"
@@ -644,10 +644,8 @@ int handover_open(struct daemon *d, char *why, size_t cap)
     store_journal_id(d->store, &c.journal);
     memcpy(c.sign_key, d->me.ed_sk, sizeof c.sign_key);
     d->handovers = handovers_new(&c, &d->rng, daemon_now());
-    if (!d->handovers) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!d->handovers)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     return 0;
 }
 

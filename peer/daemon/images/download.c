@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 /* ---- who has it ---- */
 
@@ -191,23 +191,18 @@ int image_get(struct daemon *d, const uint8_t hash[IMAGE_HASH], const char *name
         return VI_EEXIST;
     if (f && !f->over)
         return 0;
-    if (!d->cfg.image_cache_size) {
-        snprintf(why, cap,
-                 "this host fetches no images: set `image-cache-size` above 0 in violin.conf");
-        return VI_EFULL;
-    }
-    if (f && (f->core || !LIST_EMPTY(&f->coming))) {
-        snprintf(why, cap,
-                 "an earlier download of this image is still ending: try again in a moment");
-        return VI_EFULL;
-    }
+    if (!d->cfg.image_cache_size)
+        return vi_fail(
+            VI_EFULL, why, cap,
+            "this host fetches no images: set `image-cache-size` above 0 in violin.conf");
+    if (f && (f->core || !LIST_EMPTY(&f->coming)))
+        return vi_fail(VI_EFULL, why, cap,
+                       "an earlier download of this image is still ending: try again in a moment");
     if (!f)
         f = place(d);
-    if (!f) {
-        snprintf(why, cap, "%d other images are being fetched here: try again later",
-                 IMAGE_FETCHES);
-        return VI_EFULL;
-    }
+    if (!f)
+        return vi_fail(VI_EFULL, why, cap,
+                       "%d other images are being fetched here: try again later", IMAGE_FETCHES);
     memset(f, 0, sizeof *f);
     f->d = d;
     LIST_INIT(&f->coming);
@@ -218,10 +213,8 @@ int image_get(struct daemon *d, const uint8_t hash[IMAGE_HASH], const char *name
     if (env)
         f->env = *env;
     f->core = image_fetch_new(hash, &d->rng, daemon_now());
-    if (!f->core) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!f->core)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     f->used = true;
     daemon_event_done(d, daemon_event(d, EVENT_OF_IMAGE, f->name, "image %.12s is being fetched",
                                       image_hash_format(hash, hex)));

@@ -665,10 +665,8 @@ int images_open(struct daemon *d, char *why, size_t cap)
         err = image_store_open(d->cfg.image_cache, why, cap);
     if (err)
         return err;
-    if (load_files(d)) {
-        snprintf(why, cap, "%s", store_error(d->store));
-        return VI_EIO;
-    }
+    if (load_files(d))
+        return vi_fail(VI_EIO, why, cap, "%s", store_error(d->store));
     scan(d);
     return 0;
 }

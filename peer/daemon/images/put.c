@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 
 #define FILE_NAME     ".add-of-the-peer"
@@ -24,18 +24,16 @@ int images_put(struct daemon *d, const uint8_t *bytes, size_t len, bool is_publi
 
     snprintf(path, sizeof path, "%s/" FILE_NAME, d->cfg.image_cache);
     if (file_replace(path, bytes, len, 0) ||
-        image_store_take(d->cfg.image_cache, FILE_NAME, &made, NULL)) {
-        snprintf(why, cap, "nothing can be written to %.100s: is its disk full?",
-                 d->cfg.image_cache);
-        return VI_EIO;
-    }
+        image_store_take(d->cfg.image_cache, FILE_NAME, &made, NULL))
+        return vi_fail(VI_EIO, why, cap, "nothing can be written to %.100s: is its disk full?",
+                       d->cfg.image_cache);
 
     made.is_public = is_public;
     image_keep(d, &made);
     if (image_here(d, made.hash))
         return 0;
-    snprintf(why, cap, "this host has %d images, which is the most: remove some", IMAGE_FILES_MAX);
-    return VI_EFULL;
+    return vi_fail(VI_EFULL, why, cap, "this host has %d images, which is the most: remove some",
+                   IMAGE_FILES_MAX);
 }
 
 int images_obtain(struct daemon *d, const uint8_t hash[IMAGE_HASH], const struct vi_id *env)

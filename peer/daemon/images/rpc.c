@@ -460,23 +460,20 @@ void images_do_image_remove(struct daemon *d, struct rpc_call *call)
 static bool name_can_be_taken(struct daemon *d, struct rpc_call *call, const char *name)
 {
     const struct images_daemon *im = d->images;
-    if (!image_name_valid(name)) {
-        rpc_error(
+    if (!image_name_valid(name))
+        return rpc_refuse(
             call, VI_EINVAL,
             "`%.64s` can't be an image's name: use 1 to %d letters, digits, blanks, `.`, `_`, "
             "`-`, `+` and brackets, and begin with a letter or digit; `--name` gives another "
             "name than the file's",
             name, IMAGE_NAME_MAX - 1);
-        return false;
-    }
     for (unsigned i = 0; i < im->n; i++)
-        if (im->files[i].cached && image_has_name(&im->files[i], name)) {
-            rpc_error(call, VI_EEXIST,
-                      "there is an image `%s` on this host already: remove it, or use another name "
-                      "with --name",
-                      name);
-            return false;
-        }
+        if (im->files[i].cached && image_has_name(&im->files[i], name))
+            return rpc_refuse(
+                call, VI_EEXIST,
+                "there is an image `%s` on this host already: remove it, or use another name "
+                "with --name",
+                name);
     return true;
 }
 

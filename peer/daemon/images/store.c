@@ -13,7 +13,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/daemon/images/digest.h"
@@ -36,10 +36,9 @@ int image_store_open(const char *folder, char *why, size_t cap)
 {
     struct stat st;
     if ((mkdir(folder, 0755) && errno != EEXIST) || stat(folder, &st) || !S_ISDIR(st.st_mode) ||
-        access(folder, W_OK)) {
-        snprintf(why, cap, "image-cache: %s: %s", folder, errno ? strerror(errno) : "is no folder");
-        return VI_EIO;
-    }
+        access(folder, W_OK))
+        return vi_fail(VI_EIO, why, cap, "image-cache: %s: %s", folder,
+                       errno ? strerror(errno) : "is no folder");
     return 0;
 }
 

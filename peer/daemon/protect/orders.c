@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "peer/base/fail.h"
+
 static void on_rescued(void *arg, int err, const char *detail)
 {
     struct protected_guest *pg = arg;
@@ -69,11 +71,9 @@ int protect_rehearse(struct daemon *d, const struct vi_id *env, char why[PROTECT
     unsigned pos = 0;
 
     while (protect_report_next(d, &pos, &r))
-        if (vi_id_equal(&r.env, env) && !r.off && (!r.holds || host_is_moving(d, &r.guest))) {
-            snprintf(why, PROTECT_WHY, "%.40s isn't ready for it: %.170s", r.name,
-                     r.holds ? "it is migrating" : r.missing);
-            return VI_ESTATE;
-        }
+        if (vi_id_equal(&r.env, env) && !r.off && (!r.holds || host_is_moving(d, &r.guest)))
+            return vi_fail(VI_ESTATE, why, PROTECT_WHY, "%.40s isn't ready for it: %.170s", r.name,
+                           r.holds ? "it is migrating" : r.missing);
 
     return order_each(d, env, SURVIVE_EV_REHEARSE,
                       "is left to its standby: an operator rehearses the death of this host");
@@ -86,11 +86,10 @@ int protect_release(struct daemon *d, const struct vi_id *env, char why[PROTECT_
 
     while (survive_next(d->survive, &pos, &v))
         if (protect_owns(&v) && vi_id_equal(&v.entry->env, env) &&
-            !vi_id_equal(&v.entry->owner.host, &d->me.id)) {
-            snprintf(why, PROTECT_WHY, "a witness says that %s has taken %s over",
-                     net_member_name(d, &v.entry->owner.host), protected_name(d, &v.entry->guest));
-            return VI_ESTATE;
-        }
+            !vi_id_equal(&v.entry->owner.host, &d->me.id))
+            return vi_fail(VI_ESTATE, why, PROTECT_WHY, "a witness says that %s has taken %s over",
+                           net_member_name(d, &v.entry->owner.host),
+                           protected_name(d, &v.entry->guest));
 
     return order_each(d, env, SURVIVE_EV_RELEASE,
                       "may run without its witnesses, by an operator's order");

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 
 #define LOOK_EVERY (1 * VI_SEC)
@@ -312,10 +313,8 @@ int protect_open(struct daemon *d, char *why, size_t cap)
 
     d->protect = calloc(1, sizeof *d->protect);
     d->survive = survive_new(&c, &d->rng);
-    if (!d->protect || !d->survive) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!d->protect || !d->survive)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 
     d->protect->life = c.life;
     d->protect->opened = daemon_now();

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "peer/base/clock.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/marks.h"
@@ -214,15 +214,15 @@ static void count_sent(struct copier *c, uint64_t sectors)
 
 static int say_unreadable(uint64_t sector, char *why, size_t cap)
 {
-    snprintf(why, cap, "byte %" PRIu64 " can't be read; `violin migrate --salvage` copies the rest",
-             sector * DISK_SECTOR);
-    return VI_EREFUSED;
+    return vi_fail(VI_EREFUSED, why, cap,
+                   "byte %" PRIu64 " can't be read; `violin migrate --salvage` copies the rest",
+                   sector * DISK_SECTOR);
 }
 
 static int say_writes_lost(char *why, size_t cap)
 {
-    snprintf(why, cap, "writes were lost; run `sync` in the guest, so that it hears of that");
-    return VI_EREFUSED;
+    return vi_fail(VI_EREFUSED, why, cap,
+                   "writes were lost; run `sync` in the guest, so that it hears of that");
 }
 
 static bool read_into(struct copier *c, uint8_t *to, uint64_t first, uint64_t sectors)
@@ -246,17 +246,14 @@ static int read_in_pieces(struct copier *c, struct disk_range run, char *why, si
         if (read_into(c, to, first, n))
             continue;
         if (errno == ENOMEM || errno == EINVAL) { /* that says nothing about the sectors */
-            snprintf(why, cap, "it can't be read: %s", strerror(errno));
-            return VI_EIO;
+            return vi_fail(VI_EIO, why, cap, "it can't be read: %s", strerror(errno));
         }
 
         memset(to, 0, (size_t)n * DISK_SECTOR);
-        if (!disk_damage_add(c->from->damage, first, n)) {
-            snprintf(why, cap,
-                     "more than %d places or %d MiB of it can't be read, which is the limit",
-                     DISK_LOST_RANGES_MAX, DISK_LOST_SECTORS_MAX / 2048);
-            return VI_EREFUSED;
-        }
+        if (!disk_damage_add(c->from->damage, first, n))
+            return vi_fail(VI_EREFUSED, why, cap,
+                           "more than %d places or %d MiB of it can't be read, which is the limit",
+                           DISK_LOST_RANGES_MAX, DISK_LOST_SECTORS_MAX / 2048);
         if (!c->from->salvage)
             return say_unreadable(first, why, cap);
     }
@@ -293,10 +290,9 @@ int copier_open(struct copier *c, char *why, size_t cap)
                                          : open(from->below, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (from->file)
         c->file = open(from->file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (c->disk < 0 || (from->file && c->file < 0)) {
-        snprintf(why, cap, "%s can't be opened", c->disk < 0 ? from->below : from->file);
-        return VI_ENOTFOUND;
-    }
+    if (c->disk < 0 || (from->file && c->file < 0))
+        return vi_fail(VI_ENOTFOUND, why, cap, "%s can't be opened",
+                       c->disk < 0 ? from->below : from->file);
     c->unit = failing_unit(c);
     c->holes = zeros_open_holes(from->below, from->file);
 

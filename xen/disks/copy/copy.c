@@ -233,14 +233,12 @@ static int tell_sector_size(struct disk_copy *c, char *why, size_t cap)
     unsigned size = disk_sector_size(c->from.below);
     if (size == DISK_SECTOR)
         return 0;
-    if (!disk_sector_size_ok(size, c->from.sectors)) {
-        snprintf(why, cap, "its sectors have %u bytes, and %d is the limit", size, DISK_SECTOR_MAX);
-        return VI_EUNSUPPORTED;
-    }
+    if (!disk_sector_size_ok(size, c->from.sectors))
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "its sectors have %u bytes, and %d is the limit",
+                       size, DISK_SECTOR_MAX);
     if (!ask(c, (struct disk_request){.command = DISK_SECTOR_SIZE, .length = size}, why, cap))
         return 0;
-    snprintf(why, cap, "the other host didn't accept sectors of %u bytes", size);
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, "the other host didn't accept sectors of %u bytes", size);
 }
 
 /* What QEMU mirrors is compared by qemu_server.c, which takes no key. */
@@ -432,8 +430,7 @@ static int check_own_disk(const struct disk_copy *c, char *why, size_t cap)
 
     if (err || is == DISK_HELD)
         return err;
-    snprintf(why, cap, DISK_OWN_FAILED_TEXT);
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, DISK_OWN_FAILED_TEXT);
 }
 
 /* The first flush may take long. A successor that fails in it must not cost the present standby. */
@@ -541,8 +538,7 @@ int disk_copy_switch(struct disk_copy *c, char *why, size_t cap)
 
     if (written_rename_hold(c->routes.name, c->from.token))
         return hold_succeed(&c->hold, &c->routes, c->from.file, c->from.fd, c->known, why, cap);
-    snprintf(why, cap, "the device mapper keeps no statistics for it");
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, "the device mapper keeps no statistics for it");
 }
 
 int disk_copy_finish(struct disk_copy *c, char *why, size_t cap)

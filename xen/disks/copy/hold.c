@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/clock.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/copy/flushes.h"
 #include "xen/disks/copy/keep.h"
@@ -173,8 +173,7 @@ int hold_check(struct hold *h, char *why, size_t cap)
     if (!s.legs.other_failed && !ping_if_due(h) &&
         !(h->has_switch && flushes_look(&h->flushes, h->routes.name, h->nbd)))
         return 0;
-    snprintf(why, cap, DISK_LOST_TEXT);
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, DISK_LOST_TEXT);
 }
 
 bool hold_met_failure(const struct hold *h)

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "peer/base/clock.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/user.h"
 #include "xen/disks/kernel/watch.h"
@@ -56,8 +56,7 @@ static int write_back(const struct passes *p, char *why, size_t cap)
                              SYNC_FILE_RANGE_WAIT_AFTER) ||
         p->from->salvage)
         return 0;
-    snprintf(why, cap, "this host's storage has failed one of the guest's writes");
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, "this host's storage has failed one of the guest's writes");
 }
 
 static int next_pass(struct passes *p, char *why, size_t cap)
@@ -82,8 +81,7 @@ static int check_size(const struct passes *p, char *why, size_t cap)
 
     if (!disk_sectors(p->from->below, &sectors) && sectors == p->from->sectors)
         return 0;
-    snprintf(why, cap, "its size has changed; try again");
-    return VI_ESTATE;
+    return vi_fail(VI_ESTATE, why, cap, "its size has changed; try again");
 }
 
 int passes_begin(struct passes **out, const struct disk_source *from, struct copier *copier,
@@ -125,8 +123,8 @@ int passes_step(struct passes *p, enum disk_copy_state *state, char *why, size_t
     *state = DISK_COPY_BUSY;
     if (p->number < PASSES_MOST)
         return 0;
-    snprintf(why, cap, "the guest writes faster than the line carries; try when it is quieter");
-    return VI_ETIMEDOUT;
+    return vi_fail(VI_ETIMEDOUT, why, cap,
+                   "the guest writes faster than the line carries; try when it is quieter");
 }
 
 int passes_finish(struct passes *p, char *why, size_t cap)

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/clock.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/qemu_server.h"
 #include "xen/disks/kernel/qmp.h"
@@ -111,8 +111,8 @@ static int check_one_way(const struct qemu_job *j, char *why, size_t cap)
 {
     if (!j->emulated || !j->from->user->of->has_driver(j->from->user))
         return 0;
-    snprintf(why, cap, "the guest has it both emulated and by Xen's driver; is it still booting?");
-    return VI_ESTATE;
+    return vi_fail(VI_ESTATE, why, cap,
+                   "the guest has it both emulated and by Xen's driver; is it still booting?");
 }
 
 static int open_job(struct qemu_job **out, const struct disk_source *from, char *why, size_t cap)
@@ -182,10 +182,8 @@ static int start_held(void *start, char *why, size_t cap)
                     -1, why, cap);
 
     while (!err && !has_begun(j, q)) {
-        if (vi_clock_boottime() > until) {
-            snprintf(why, cap, "the guest's QEMU doesn't begin the copy");
-            return VI_ETIMEDOUT;
-        }
+        if (vi_clock_boottime() > until)
+            return vi_fail(VI_ETIMEDOUT, why, cap, "the guest's QEMU doesn't begin the copy");
         usleep(LOOK_US / 10);
     }
     return err;
@@ -291,8 +289,7 @@ static int finish_job(struct qemu_job *j, char *why, size_t cap)
     }
     if (err || level)
         return err;
-    snprintf(why, cap, "the guest's QEMU doesn't send its last writes");
-    return VI_ETIMEDOUT;
+    return vi_fail(VI_ETIMEDOUT, why, cap, "the guest's QEMU doesn't send its last writes");
 }
 
 static void end_job(struct qemu_job *j)

@@ -14,7 +14,7 @@
 #include <xengnttab.h>
 
 #include "peer/base/clock.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/kernel/backends.h"
 
@@ -131,8 +131,7 @@ void ring_unpause_leftovers(void)
 
 static int said(const struct waiting *w, int err, const char *what)
 {
-    snprintf(w->why, w->cap, "%s", what);
-    return err;
+    return vi_fail(err, w->why, w->cap, "%s", what);
 }
 
 /* Responses are counted first: a request that comes in between must not look answered. */

@@ -141,10 +141,8 @@ static int take_sector_size(struct server *s, const struct disk_request *q, char
 {
     bool first = !s->begun, says = q->command == DISK_SECTOR_SIZE;
     s->begun = true;
-    if (says && (!first || !s->to->sized)) {
-        snprintf(why, cap, "the disk's stream has an invalid request");
-        return VI_EPROTO;
-    }
+    if (says && (!first || !s->to->sized))
+        return vi_fail(VI_EPROTO, why, cap, "the disk's stream has an invalid request");
     if (!first || !s->to->sized)
         return 0;
     return s->to->sized(s->to->arg, says ? q->length : DISK_SECTOR, why, cap);
@@ -173,8 +171,8 @@ static int decide_start(struct server *s, const struct disk_request *q, char *wh
     if (nbd_watch_decide(s->watch, knows ? NBD_RESUMES : NBD_TELLS_HASHES) == NBD_RESUMES ||
         note_remove(s->to->note) || !s->watch->token)
         return 0;
-    snprintf(why, cap, "the note of the standby copy can't be removed: %s", strerror(errno));
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, "the note of the standby copy can't be removed: %s",
+                   strerror(errno));
 }
 
 /* Writes that an earlier agent has answered must be on the disk before the copy resumes. */
@@ -432,8 +430,7 @@ static int serve_switch(struct server *s, const struct disk_request *q, char *wh
         s->syncs_writes = s->data[0] == 1;
         s->unsynced |= s->syncs_writes;
     } else {
-        snprintf(why, cap, "the disk's stream has an invalid request");
-        return VI_EPROTO;
+        return vi_fail(VI_EPROTO, why, cap, "the disk's stream has an invalid request");
     }
     return reply(s, q, true) ? 1 : VI_EIO;
 }
@@ -454,10 +451,8 @@ static int serve_one(struct server *s, char *why, size_t cap)
 
     if (!receive(s, head, sizeof head))
         return VI_EIO;
-    if (disk_request_decode(&q, head, s->size + (has_extra_block(s) ? DISK_BLOCK : 0))) {
-        snprintf(why, cap, "the disk's stream has an invalid request");
-        return VI_EPROTO;
-    }
+    if (disk_request_decode(&q, head, s->size + (has_extra_block(s) ? DISK_BLOCK : 0)))
+        return vi_fail(VI_EPROTO, why, cap, "the disk's stream has an invalid request");
     if ((err = take_sector_size(s, &q, why, cap)) != 0 ||
         (err = decide_start(s, &q, why, cap)) != 0)
         return err;

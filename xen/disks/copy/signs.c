@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
@@ -41,8 +41,7 @@ int disk_standby_greet(int fd, int signs, bool cached, enum disk_base *base, cha
         *base = (enum disk_base)byte;
         return 0;
     }
-    snprintf(why, cap, "the standby didn't accept the mirror");
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, "the standby didn't accept the mirror");
 }
 
 struct signs {
@@ -106,10 +105,8 @@ int disk_serve_standby(int fd, int signs, const struct disk_target *to, bool *fa
     s.watch.start = s.watch.token ? NBD_UNDECIDED : NBD_TELLS_HASHES;
     int err = hear(fd, &s.watch.sync) ? vi_thread_start(&thread, run_signs, &s) : VI_EIO;
     *failed = false;
-    if (err) {
-        snprintf(why, cap, "the mirror didn't begin: %s", vi_strerror(err));
-        return err;
-    }
+    if (err)
+        return vi_fail(err, why, cap, "the mirror didn't begin: %s", vi_strerror(err));
     err = nbd_serve(fd, to, &s.watch, why, cap);
     shutdown(signs, SHUT_RDWR);
     pthread_join(thread, NULL);

@@ -7,7 +7,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/disks/kernel/backends.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/qemu_job.h"
@@ -76,11 +76,9 @@ static int look_at(void *search, const struct disk_backend *b)
     if (!(b->qemu ? qemu_has(s, b) : kernel_has(s, b, u.device)) ||
         (backends_text(s->xs, b->path, "mode", mode, sizeof mode) && !strchr(mode, 'w')))
         return 0;
-    if (s->found->of) {
-        snprintf(s->why, s->cap, "the domains %u and %u both write to %s", s->found->domid, u.domid,
-                 s->path);
-        return VI_ESTATE;
-    }
+    if (s->found->of)
+        return vi_fail(VI_ESTATE, s->why, s->cap, "the domains %u and %u both write to %s",
+                       s->found->domid, u.domid, s->path);
 
     snprintf(u.backend, sizeof u.backend, "%s", b->path);
     snprintf(u.monitor, sizeof u.monitor, "/run/xen/qmp-libxl-%u", u.domid);
@@ -106,8 +104,7 @@ static int find(const char *path, struct disk_user *u, char *why, size_t cap)
     if (err || u->of)
         return err;
 
-    snprintf(why, cap, "no guest has %s", path);
-    return VI_ENOTFOUND;
+    return vi_fail(VI_ENOTFOUND, why, cap, "no guest has %s", path);
 }
 
 static int await(const struct disk_user *u, char *why, size_t cap)

@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/host/points/points.h"
@@ -638,15 +639,13 @@ static const struct disks_ops ops = {
 static int check_folder(const char *folder, char *why, size_t cap)
 {
     struct stat st;
-    if ((mkdir(folder, 0700) && errno != EEXIST) || lstat(folder, &st)) {
-        snprintf(why, cap, "%s: %s; set disk-folder", folder, strerror(errno));
-        return VI_EIO;
-    }
+    if ((mkdir(folder, 0700) && errno != EEXIST) || lstat(folder, &st))
+        return vi_fail(VI_EIO, why, cap, "%s: %s; set disk-folder", folder, strerror(errno));
     if (S_ISDIR(st.st_mode) && st.st_uid == geteuid() && !(st.st_mode & (S_IWGRP | S_IWOTH)))
         return 0;
-    snprintf(why, cap, "%s: not a folder that only root can write to; fix that, or set disk-folder",
-             folder);
-    return VI_EREFUSED;
+    return vi_fail(VI_EREFUSED, why, cap,
+                   "%s: not a folder that only root can write to; fix that, or set disk-folder",
+                   folder);
 }
 
 static void set_adopt(struct disk_host *h, const char *const *folders, unsigned n)
@@ -688,10 +687,8 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
     h->devices = cfg->files ? &disk_devices_plain : &disk_devices_kernel;
     h->users = cfg->users;
     h->images = images_new(cfg->image_folders, cfg->n_image_folders);
-    if (!h->images) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!h->images)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     return check_folder(h->folder, why, cap);
 }
 

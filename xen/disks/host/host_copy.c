@@ -300,11 +300,9 @@ void disk_ways_look(struct disk_host *h)
 
 static int look_up_standby(struct disk_job *j, const struct disk_record *r)
 {
-    if (r->kind != DISK_STANDBY || !vi_id_equal(&r->by, &j->handover)) {
-        snprintf(j->why, sizeof j->why, "disk %s: this host doesn't have that standby copy",
-                 r->name);
-        return VI_ESTATE;
-    }
+    if (r->kind != DISK_STANDBY || !vi_id_equal(&r->by, &j->handover))
+        return vi_fail(VI_ESTATE, j->why, sizeof j->why,
+                       "disk %s: this host doesn't have that standby copy", r->name);
     int err = disk_store_check_target(j->host->store, r, j->why, sizeof j->why);
     if (err)
         return err;

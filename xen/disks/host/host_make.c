@@ -19,7 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "xen/disks/image/cloud_image.h"
 #include "xen/disks/image/convert.h"
@@ -36,8 +36,7 @@
 
 static int said(struct disk_job *j, int err, const char *what)
 {
-    snprintf(j->why, sizeof j->why, "%.100s: %s", j->path[0] ? j->path : j->name, what);
-    return err;
+    return vi_fail(err, j->why, sizeof j->why, "%.100s: %s", j->path[0] ? j->path : j->name, what);
 }
 
 /* Such a file would give its guest a header instead of a disk. */
@@ -556,9 +555,8 @@ static int refuse_old_copy(struct disk_job *j, const struct disk_record *r)
 {
     char advice[DISK_OLD_ADVICE];
 
-    snprintf(j->why, sizeof j->why, "that is the stale copy of %s: %s", r->name,
-             disk_old_advice(r, advice));
-    return VI_EEXIST;
+    return vi_fail(VI_EEXIST, j->why, sizeof j->why, "that is the stale copy of %s: %s", r->name,
+                   disk_old_advice(r, advice));
 }
 
 /* It may be one of this host's disks already, also under another name. Files in the disks' own

@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/disks/kernel/tool.h"
 
 /* Plus the process id: above the users of containers and of device models. */
@@ -158,19 +158,15 @@ static int run(const char *path, const int files[FILES], convert_progress *progr
 
     if (pid == 0)
         become_converter(path, files, (rlim_t)lseek(files[DISK], 0, SEEK_END));
-    if (pid < 0) {
-        snprintf(why, cap, "qemu-img can't be started: %s", strerror(errno));
-        return VI_EIO;
-    }
+    if (pid < 0)
+        return vi_fail(VI_EIO, why, cap, "qemu-img can't be started: %s", strerror(errno));
 
     int err = await(pid, files, progress, arg, why, cap);
     end_its_processes(pid);
     (void)fremovexattr(files[DISK], "system.posix_acl_access"); /* a volume's node is in /dev */
     if (!err && (fchown(files[DISK], disk.st_uid, disk.st_gid) ||
-                 fchmod(files[DISK], disk.st_mode & ALLPERMS) || fsync(files[DISK]))) {
-        snprintf(why, cap, "the disk can't be written: %s", strerror(errno));
-        return VI_EIO;
-    }
+                 fchmod(files[DISK], disk.st_mode & ALLPERMS) || fsync(files[DISK])))
+        return vi_fail(VI_EIO, why, cap, "the disk can't be written: %s", strerror(errno));
     return err;
 }
 
@@ -179,16 +175,13 @@ int convert_qcow2(int from, int to, convert_progress *progress, void *arg, char 
     char path[TOOL_PATH];
     struct stat image;
 
-    if (geteuid() == 0 && !fstat(from, &image) && !(image.st_mode & S_IROTH)) {
-        snprintf(why, cap,
-                 "qemu-img runs without rights, and may not read the image: use `chmod o+r` on its "
-                 "file");
-        return VI_EREFUSED;
-    }
-    if (!tool_find(words[0], path)) {
-        snprintf(why, cap, NO_CONVERTER);
-        return VI_EUNSUPPORTED;
-    }
+    if (geteuid() == 0 && !fstat(from, &image) && !(image.st_mode & S_IROTH))
+        return vi_fail(
+            VI_EREFUSED, why, cap,
+            "qemu-img runs without rights, and may not read the image: use `chmod o+r` on its "
+            "file");
+    if (!tool_find(words[0], path))
+        return vi_fail(VI_EUNSUPPORTED, why, cap, NO_CONVERTER);
 
     const int files[FILES] = {[INPUT] = open("/dev/null", O_RDONLY | O_CLOEXEC),
                               [PRINTED] = memfd_create("out", MFD_CLOEXEC),

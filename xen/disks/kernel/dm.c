@@ -17,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
@@ -246,10 +246,8 @@ static int read_target(const char *name, bool table, bool sole, char target[DM_T
     if (err)
         return err;
     bool has_more = r.head.target_count > 1 || r.head.flags & DM_BUFFER_FULL_FLAG;
-    if (!r.head.target_count || (sole && has_more)) {
-        snprintf(why, cap, "%s must have exactly one target", name);
-        return VI_EPROTO;
-    }
+    if (!r.head.target_count || (sole && has_more))
+        return vi_fail(VI_EPROTO, why, cap, "%s must have exactly one target", name);
     memcpy(&spec, r.data, sizeof spec);
     snprintf(target, DM_TARGET, "%.*s", DM_TARGET - 1, spec.target_type);
     snprintf(text, DM_TEXT, "%.*s", DM_TEXT - 1, r.data + sizeof spec);
@@ -331,10 +329,8 @@ void dm_events_seen(int fd)
 int dm_number(const char *path, dev_t *number, char *why, size_t cap)
 {
     struct stat st;
-    if (stat(path, &st) || !S_ISBLK(st.st_mode)) {
-        snprintf(why, cap, "%s isn't a block device", path);
-        return VI_ENOTFOUND;
-    }
+    if (stat(path, &st) || !S_ISBLK(st.st_mode))
+        return vi_fail(VI_ENOTFOUND, why, cap, "%s isn't a block device", path);
     *number = st.st_rdev;
     return 0;
 }
@@ -426,11 +422,10 @@ int disk_open(const char *name, const char *below, uint64_t sectors, char path[D
     uint64_t there;
     bool live = false;
     int err = disk_sectors(below, &there);
-    if (err || there < sectors || sectors == 0 || sectors > DISK_SECTORS_MAX) {
-        snprintf(why, cap, err ? "%s can't be read" : "%s is too small, or its size isn't valid",
-                 below);
-        return err ? err : VI_EINVAL;
-    }
+    if (err || there < sectors || sectors == 0 || sectors > DISK_SECTORS_MAX)
+        return vi_fail(err ? err : VI_EINVAL, why, cap,
+                       err ? "%s can't be read" : "%s is too small, or its size isn't valid",
+                       below);
     err = where(name, path, &live, why, cap);
     if (err == VI_ENOTFOUND)
         err = dm_create(name, why, cap);

@@ -14,7 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
@@ -166,11 +166,10 @@ static pthread_mutex_t choosing = PTHREAD_MUTEX_INITIALIZER;
 
 int nbd_open(struct nbd **out, int fd, uint64_t sectors, enum nbd_use use, char *why, size_t cap)
 {
-    if (!never_fills(fd)) {
-        snprintf(why, cap, "nbd's socket can't be enlarged, which needs CAP_NET_ADMIN: %s",
-                 strerror(errno));
-        return VI_EIO;
-    }
+    if (!never_fills(fd))
+        return vi_fail(VI_EIO, why, cap,
+                       "nbd's socket can't be enlarged, which needs CAP_NET_ADMIN: %s",
+                       strerror(errno));
 
     pthread_mutex_lock(&choosing);
     int err = connect_device(out, fd, sectors, use, why, cap);
@@ -245,10 +244,9 @@ const char *nbd_path(const struct nbd *n)
 
 int nbd_flush(struct nbd *n, char *why, size_t cap)
 {
-    if (fsync(n->fd)) {
-        snprintf(why, cap, "the other host can't write to its disk: %s", strerror(errno));
-        return VI_EIO;
-    }
+    if (fsync(n->fd))
+        return vi_fail(VI_EIO, why, cap, "the other host can't write to its disk: %s",
+                       strerror(errno));
     return 0;
 }
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/disks/kernel/gate.h"
 #include "xen/disks/kernel/snapshot.h"
 
@@ -259,10 +259,8 @@ static int layout_of(const char *name, enum layout *layout, dev_t *first, char *
     *layout = LINEAR_OR_COPYING;
     if (err)
         return err;
-    if (disk_table_below(target, table, &major_is, &minor_is)) {
-        snprintf(why, cap, "%s has a table that isn't Violin's", name);
-        return VI_EPROTO;
-    }
+    if (disk_table_below(target, table, &major_is, &minor_is))
+        return vi_fail(VI_EPROTO, why, cap, "%s has a table that isn't Violin's", name);
     *first = makedev(major_is, minor_is);
 
     if (strstr(table, "handle_errors") && !strstr(table, "keep_log"))

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/kernel/gate.h"
 
@@ -89,8 +89,7 @@ static int read_ways(struct snapshot *s, const char *own, struct ways *to, char 
     if (s->holds && !strcmp(s->target, "delay") &&
         sscanf(s->table, "%23s 0 0 %23s 0 0 %23s", to->reads, to->writes, to->flushes) == 3)
         return 0;
-    snprintf(why, cap, "it is being copied");
-    return VI_EAGAIN;
+    return vi_fail(VI_EAGAIN, why, cap, "it is being copied");
 }
 
 /* The loop device goes when the snapshot does. */
@@ -241,16 +240,13 @@ int snapshot_check(struct snapshot *s, char *why, size_t cap)
         return err;
 
     s->lost |= sscanf(status, "%llu/%llu", &used, &size) != 2 || loop_file_lost_writes(s->room_fd);
-    if (s->lost) {
-        snprintf(why, cap, SNAPSHOT_FULL);
-        return VI_EFULL;
-    }
+    if (s->lost)
+        return vi_fail(VI_EFULL, why, cap, SNAPSHOT_FULL);
     if (has_table(s, s->diverted))
         return 0;
-    snprintf(why, cap, "%s: try again",
-             s->holds ? "its standby was lost or given up meanwhile"
-                      : "its device was changed meanwhile");
-    return VI_ESTATE;
+    return vi_fail(VI_ESTATE, why, cap, "%s: try again",
+                   s->holds ? "its standby was lost or given up meanwhile"
+                            : "its device was changed meanwhile");
 }
 
 static int restore_table(struct snapshot *s, pthread_mutex_t *tables, char *why, size_t cap)

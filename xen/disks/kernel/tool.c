@@ -19,7 +19,7 @@
 #include "peer/base/array.h"
 #include "peer/base/assert.h"
 #include "peer/base/clock.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/thread.h"
 #include "xen/disks/kernel/stalled.h"
 
@@ -192,10 +192,8 @@ static int run(const char *group, const char *const words[], int printed, struct
     pid_t pid = 0;
     int err = VI_EIO;
 
-    if (!tool_find(words[0], path)) {
-        snprintf(why, cap, "%s isn't installed on this host", words[0]);
-        return VI_EUNSUPPORTED;
-    }
+    if (!tool_find(words[0], path))
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s isn't installed on this host", words[0]);
 
     /* A healthy ZFS may take minutes to destroy a volume, and answers meanwhile. */
     bool is_zfs_report = !changes_volumes(words) && !strcmp(words[0], "zfs");

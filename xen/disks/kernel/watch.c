@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
@@ -266,8 +266,8 @@ int watch_take(struct watch *w, void (*written)(void *arg, uint64_t region), voi
 
     if (!__atomic_load_n(w->lost, __ATOMIC_ACQUIRE))
         return 0;
-    snprintf(why, cap, "the guest's writes came faster than this host could note them");
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap,
+                   "the guest's writes came faster than this host could note them");
 }
 
 static int start(struct watch *w, const char *device, char *why, size_t cap)
@@ -276,19 +276,15 @@ static int start(struct watch *w, const char *device, char *why, size_t cap)
     char event[16];
     uint32_t disk;
 
-    if (!read_fields(&f) || !file_read_line(EVENT "id", event, sizeof event)) {
-        snprintf(why, cap, "its writes can't be followed: mount tracefs on /sys/kernel/tracing");
-        return VI_EUNSUPPORTED;
-    }
-    if (!find_disk(w, device, &disk)) {
-        snprintf(why, cap, "%s is no block device", device);
-        return VI_ENOTFOUND;
-    }
-    if (!attach(w, &f, disk, strtoull(event, NULL, 10))) {
-        snprintf(why, cap, "its writes can't be followed, since the kernel refuses BPF: %s",
-                 strerror(errno));
-        return VI_EUNSUPPORTED;
-    }
+    if (!read_fields(&f) || !file_read_line(EVENT "id", event, sizeof event))
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "its writes can't be followed: mount tracefs on /sys/kernel/tracing");
+    if (!find_disk(w, device, &disk))
+        return vi_fail(VI_ENOTFOUND, why, cap, "%s is no block device", device);
+    if (!attach(w, &f, disk, strtoull(event, NULL, 10)))
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "its writes can't be followed, since the kernel refuses BPF: %s",
+                       strerror(errno));
 
     snprintf(why, cap, "the agent has no memory, thread or descriptor left");
     w->marks = calloc(words_of(w), sizeof *w->marks);

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/pool.h"
@@ -326,8 +326,7 @@ int home_choose(struct disk_home *h, const struct disk_home *wish, const struct 
 static int failed(const char *path, char *why, size_t cap)
 {
     int err = errno == ENOSPC ? VI_EFULL : VI_EIO;
-    snprintf(why, cap, "%s: %s", path, strerror(errno));
-    return err;
+    return vi_fail(err, why, cap, "%s: %s", path, strerror(errno));
 }
 
 static bool sync_folder_of(const char *path)

@@ -16,7 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/store/store_internal.h"
@@ -26,8 +26,7 @@
 
 int store_said(char *why, size_t cap, int err, const struct disk_record *r, const char *what)
 {
-    snprintf(why, cap, "disk %s: %s", r->name, what);
-    return err;
+    return vi_fail(err, why, cap, "disk %s: %s", r->name, what);
 }
 
 bool store_lacks(const struct disk_store *s, const char *name)
@@ -369,13 +368,11 @@ static int begin(struct disk_store *s, struct disk_record *r, const struct vi_id
     r->id = *id;
     r->kind = DISK_TRUE;
     r->generation = 1;
-    if (!disk_name_ok(name)) {
-        snprintf(
-            why, cap,
+    if (!disk_name_ok(name))
+        return vi_fail(
+            VI_EINVAL, why, cap,
             "a disk's name may have letters, digits, `_`, `.` and `-`, and at most %d characters",
             DISK_NAME - 17);
-        return VI_EINVAL;
-    }
     snprintf(r->name, sizeof r->name, "%s", name);
     return named(s, name) || disk_store_find(s, id)
                ? store_said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already")
@@ -456,10 +453,8 @@ int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, s
 {
     const struct disk_record *r = disk_store_find(s, id);
     int err;
-    if (!r) {
-        snprintf(why, cap, "this host has no such disk");
-        return VI_ENOTFOUND;
-    }
+    if (!r)
+        return vi_fail(VI_ENOTFOUND, why, cap, "this host has no such disk");
     if (r->kind == DISK_ARRIVING)
         return store_said(why, cap, VI_ESTATE, r, "it is being migrated here");
     err = store_let_go(s, r, why, cap);

@@ -270,10 +270,8 @@ int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, con
     struct disk_record r;
     int err;
     if (!there || !vi_id_equal(&there->by, by) ||
-        (there->kind != DISK_ARRIVING && there->kind != DISK_STANDBY)) {
-        snprintf(why, cap, "this host doesn't receive that disk");
-        return VI_ENOTFOUND;
-    }
+        (there->kind != DISK_ARRIVING && there->kind != DISK_STANDBY))
+        return vi_fail(VI_ENOTFOUND, why, cap, "this host doesn't receive that disk");
     if (there->made && !disk_store_in_file(s, there))
         return store_said(why, cap, VI_EUNSUPPORTED, there,
                           "the volumes of that host have sectors of another size");
@@ -296,10 +294,8 @@ int disk_store_own(struct disk_store *s, const struct vi_id *handover, const str
 {
     const struct disk_record *there = disk_store_find(s, id);
     struct disk_record r;
-    if (!there || !vi_id_equal(&there->by, handover) || !disk_kind_has_device(there->kind)) {
-        snprintf(why, cap, "this migration has brought no such disk");
-        return VI_ENOTFOUND;
-    }
+    if (!there || !vi_id_equal(&there->by, handover) || !disk_kind_has_device(there->kind))
+        return vi_fail(VI_ENOTFOUND, why, cap, "this migration has brought no such disk");
     r = *there;
     r.kind = DISK_TRUE;
     r.generation = generation;
@@ -436,10 +432,9 @@ int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const str
     struct disk_record r;
     if (there && there->kind == DISK_TRUE)
         return 0;
-    if (!there || there->kind != DISK_STANDBY || !vi_id_equal(&there->by, copy)) {
-        snprintf(why, cap, "this host doesn't have that standby copy of the disk");
-        return VI_ENOTFOUND;
-    }
+    if (!there || there->kind != DISK_STANDBY || !vi_id_equal(&there->by, copy))
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "this host doesn't have that standby copy of the disk");
     r = *there;
     if (store_identify(s, &r) == COPY_REPLACED)
         return store_said(why, cap, VI_EIO, &r, "its standby copy was replaced");

@@ -135,13 +135,11 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
 
     if (r && r->kind == DISK_STANDBY && !disk_has_device(r))
         return store_said(why, cap, VI_ESTATE, r, "this host has only a standby copy");
-    if (!r || r->kind == DISK_OLD) {
-        snprintf(why, cap,
-                 r ? "disk %s is a stale copy here: its guest has migrated"
-                   : "this host has no such disk",
-                 r ? r->name : "");
-        return r ? VI_ESTATE : VI_ENOTFOUND;
-    }
+    if (!r || r->kind == DISK_OLD)
+        return vi_fail(r ? VI_ESTATE : VI_ENOTFOUND, why, cap,
+                       r ? "disk %s is a stale copy here: its guest has migrated"
+                         : "this host has no such disk",
+                       r ? r->name : "");
     if (store_rolls_back(s, id))
         return store_said(why, cap, VI_EIO, r, "its rollback isn't finished: " FOLDER_FAILS);
     disk_store_bytes(s, r, bytes);

@@ -149,10 +149,8 @@ int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t secto
 {
     const struct disk_record *there = disk_store_find(s, id);
 
-    if (!there) {
-        snprintf(why, cap, "this host has no such disk");
-        return VI_ENOTFOUND;
-    }
+    if (!there)
+        return vi_fail(VI_ENOTFOUND, why, cap, "this host has no such disk");
     int err = check_growth(s, there, sectors, why, cap);
     if (!err)
         err = check_capacity(s, there, sectors, why, cap);

@@ -1,6 +1,6 @@
 /* A guest migrates to its standby copy, and its true copy stays behind as the next one. See
  * store.h. */
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/disks/kernel/routes.h"
 #include "xen/disks/store/store_internal.h"
 #include "xen/disks/store/store_snaps.h"
@@ -138,10 +138,8 @@ int disk_store_stay(struct disk_store *s, const struct vi_id *copy, const struct
     const struct disk_record *r = disk_store_find(s, id);
     int err = 0;
 
-    if (!r) {
-        snprintf(why, cap, "this host has no such disk");
-        return VI_EREFUSED;
-    }
+    if (!r)
+        return vi_fail(VI_EREFUSED, why, cap, "this host has no such disk");
     if (r->kind != DISK_STANDBY || !vi_id_equal(&r->by, copy)) {
         err = become_standby(s, r, copy, why, cap);
         if (!err && equal)

@@ -105,8 +105,7 @@ static int appears(const char *path, char *why, size_t cap)
             return 0;
         usleep(APPEARS_LOOK);
     }
-    snprintf(why, cap, "%s doesn't appear", path);
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, "%s doesn't appear", path);
 }
 
 /* LVM rounds a volume up, and its end has the bytes of a removed one. No copy writes there. */

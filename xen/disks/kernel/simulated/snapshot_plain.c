@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "xen/disks/kernel/snapshot.h"
 
@@ -18,8 +18,7 @@ int snapshot_plain_open(struct snapshot *s, char *why, size_t cap)
     s->room_fd = s->fd < 0 ? -1 : open(s->room, O_RDWR | O_CLOEXEC);
     if (s->room_fd >= 0)
         return 0;
-    snprintf(why, cap, "its snapshot can't be opened: %s", strerror(errno));
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, "its snapshot can't be opened: %s", strerror(errno));
 }
 
 void snapshot_plain_take(struct snapshot *s)
