@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/walk.h"
 
 #define UNFINISHED "/image.new"
@@ -102,8 +103,7 @@ static int make_copy(const struct anchors *a, int fd, const struct stat *file, c
     if (!is_fresh(anchor, file)) {
         to = open(unfinished, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0444);
         err = to < 0 ? errno : copy_bytes(fd, file, to);
-        if (to >= 0)
-            close(to);
+        file_close(to);
         if (!err && rename(unfinished, anchor))
             err = errno;
         unlink(unfinished);
@@ -154,8 +154,7 @@ int anchors_set(const struct anchors *a, const char *path, bool may_copy, char o
     struct walk w = {.user = a->user, .group = a->group};
     int fd = walk_open(&w, origin, O_PATH), error;
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (!w.exchangeable) {
         snprintf(out, PATH_MAX, "%s", origin);
         return 0;

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
+
 #define LINKS_MAX 40 /* as in Linux */
 #define LOOK      (O_PATH | O_NOFOLLOW | O_CLOEXEC)
 
@@ -49,8 +51,7 @@ static bool may_exchange(const struct walk *w, const struct stat *folder, const 
 /* These return 0 or an errno. */
 static int go_to_root(struct walk *w, struct place *p)
 {
-    if (p->at >= 0)
-        close(p->at);
+    file_close(p->at);
     p->at = open("/", LOOK);
     w->real[0] = '\0';
     return p->at < 0 ? errno : 0;
@@ -119,8 +120,7 @@ static int step(struct walk *w, struct place *p, int flags)
 
     if (err || S_ISLNK(w->file.st_mode)) {
         err = err ? err : follow_link(w, p, fd);
-        if (fd >= 0)
-            close(fd);
+        file_close(fd);
         return err;
     }
 
@@ -151,8 +151,7 @@ int walk_open(struct walk *w, const char *path, int flags)
     if (!err)
         return p.at;
 
-    if (p.at >= 0)
-        close(p.at);
+    file_close(p.at);
     errno = err;
     return -1;
 }

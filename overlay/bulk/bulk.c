@@ -21,6 +21,7 @@
 #include "overlay/bulk/internal.h"
 #include "overlay/session/netaddr.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 
 int bulk_pair(int fd[2])
 {
@@ -74,9 +75,7 @@ void bulk_finish(struct bulk *b, int err, const char *why)
     uv_close((uv_handle_t *)&b->timer, on_handle_closed);
     b->err = why ? err : b->carrier.err;
     snprintf(b->why, sizeof b->why, "%s", why ? why : b->carrier.why);
-    if (b->fd >= 0)
-        close(b->fd);
-    b->fd = -1;
+    file_close_once(&b->fd);
 }
 
 /* ---- the thread of an open stream ---- */
@@ -151,8 +150,7 @@ static void carry(struct bulk *b)
         bulk_follow_rate(b);
         return;
     }
-    if (c->tcp >= 0)
-        close(c->tcp);
+    file_close(c->tcp);
     close_over(b);
     bulk_finish(b, VI_ENOMEM, "no thread can be started for the stream");
 }
@@ -216,9 +214,7 @@ static void opened(struct bulk *b, const struct stream_event *ev)
         b->fd = b->server->accept(b->server->arg, &ev->peer, ev->data, ev->len, &b->done, &b->arg);
     }
     if (b->finished) { /* who accepted it has given it up meanwhile */
-        if (b->fd >= 0)
-            close(b->fd);
-        b->fd = -1;
+        file_close_once(&b->fd);
         return;
     }
     if (b->fd < 0)

@@ -19,6 +19,7 @@
 #include "overlay/datapath/internal.h"
 #include "overlay/datapath/urgency.h"
 #include "overlay/datapath/udp.h"
+#include "peer/base/file.h"
 
 /* a value in epoll's data: lower ones are TAPs, and this and higher ones are the lanes' sockets */
 #define SOCKET SWITCH_ENVS
@@ -280,10 +281,8 @@ static void worker_end(struct worker *w)
 {
     if (!w)
         return;
-    if (w->epoll >= 0)
-        close(w->epoll);
-    if (w->event >= 0)
-        close(w->event);
+    file_close(w->epoll);
+    file_close(w->event);
     fair_clear(&w->out);
     fair_clear(&w->in);
     parcels_trim(&w->parcels);

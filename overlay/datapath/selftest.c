@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "overlay/datapath/internal.h"
+#include "peer/base/file.h"
 
 #define SIZE  200
 #define TOTAL (3 * SIZE + 77) /* three full segments and a smaller one */
@@ -99,10 +100,7 @@ void datapath_selftest(struct datapath_offload *out)
     if (out->gso && !out->gro && gro >= 0 &&
         setsockopt(gro, SOL_UDP, UDP_GRO, &one, sizeof one) == 0)
         out->gro = send_segments(from, &gro_at, data) && arrives(gro, data);
-    if (from >= 0)
-        close(from);
-    if (to >= 0)
-        close(to);
-    if (gro >= 0)
-        close(gro);
+    file_close(from);
+    file_close(to);
+    file_close(gro);
 }

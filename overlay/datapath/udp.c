@@ -16,6 +16,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 
 #define BUFFER        (4 << 20)
 #define BUFFER_FIRST  (256 << 10)
@@ -177,10 +178,8 @@ int udp_open(struct udp_sockets *s, const char *listen, uint16_t port, unsigned 
 
 void udp_close(struct udp_sockets *s)
 {
-    if (s->control >= 0)
-        close(s->control);
-    if (s->first >= 0)
-        close(s->first);
+    file_close(s->control);
+    file_close(s->first);
     while (s->n > 0)
         close(s->data[--s->n]);
     s->control = s->first = -1;

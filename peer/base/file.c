@@ -14,6 +14,18 @@
 
 #include "peer/base/err.h"
 
+void file_close(int fd)
+{
+    if (fd >= 0)
+        close(fd);
+}
+
+void file_close_once(int *fd)
+{
+    file_close(*fd);
+    *fd = -1;
+}
+
 /* Counts what one system call has moved. False: it has failed, or the file has ended. */
 static bool advance(size_t *done, ssize_t moved)
 {

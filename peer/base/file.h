@@ -7,6 +7,10 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+/* These close a descriptor, unless it is negative. The second one then sets it to -1. */
+void file_close(int fd);
+void file_close_once(int *fd);
+
 /* Reads until len bytes have come, the input ends (errno is then EIO) or a read fails. Returns how
  * many have come. */
 size_t file_read(int fd, void *data, size_t len);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "xen/disks/copy/rebind.h"
 #include "xen/disks/copy/ring.h"
 #include "xen/disks/aliases/aliases.h"
@@ -60,7 +61,7 @@ static int described_op(struct hypervisor *h, backend_step *step, const struct h
     struct backend_op *op = copy ? backend_request(h, step, 0, NULL, reply) : NULL;
     if (!op) {
         int err = !is_sound ? VI_EINVAL : copy ? full : VI_ENOMEM;
-        backend_close_fd(&fd);
+        file_close_once(&fd);
         free(copy);
         return err;
     }

@@ -19,6 +19,8 @@
 #include <sys/socket.h>
 #include <xen/sys/gntdev.h>
 
+#include "peer/base/file.h"
+
 struct backend_early {
     libxl_domain_config whole; /* without the defaults that libxl fills in */
     libxl_domain_config added; /* only its devices count */
@@ -115,7 +117,7 @@ static void one_ended(struct backend_op *op, const char *failure)
         e->nics_wait = false;
     if (!e->nics_wait) {
         (void)shutdown(e->gate, SHUT_RDWR);
-        backend_close_fd(&e->pipe);
+        file_close_once(&e->pipe);
     }
     backend_queue(op, e->then);
 }
@@ -163,7 +165,7 @@ static void prepare_grants(uint32_t domid)
 
     if (fd >= 0)
         (void)ioctl(fd, IOCTL_GNTDEV_MAP_GRANT_REF, &request);
-    backend_close_fd(&fd);
+    file_close_once(&fd);
 }
 
 static void add_disks(struct backend_op *op)
@@ -290,8 +292,8 @@ void backend_early_free(struct backend_op *op)
 
     if (!e)
         return;
-    backend_close_fd(&e->gate);
-    backend_close_fd(&e->pipe);
+    file_close_once(&e->gate);
+    file_close_once(&e->pipe);
     libxl_domain_config_dispose(&e->whole);
     libxl_domain_config_dispose(&e->added);
     free(e);

@@ -15,6 +15,8 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
+#include "peer/base/file.h"
+
 #define NOTES "/tool/violin/taps"
 #define NAME  "vif%u.%u-emu" /* libxl's */
 
@@ -41,7 +43,7 @@ bool backend_tap_make(struct backend *lx, uint32_t domid, const libxl_device_nic
                 backend_xs_write(lx, tap.ifr_name, NOTES "/%u-%u", domid, id) &&
                 !ioctl(fd, TUNSETIFF, &tap) && !ioctl(fd, TUNSETPERSIST, 1);
 
-    backend_close_fd(&fd);
+    file_close_once(&fd);
     snprintf(device, sizeof device, "%s,id=nic%u,netdev=net%u,mac=" LIBXL_MAC_FMT,
              nic->model ? nic->model : "rtl8139", id, id, LIBXL_MAC_BYTES(nic->mac));
     snprintf(netdev, sizeof netdev, "type=tap,id=net%u,ifname=%s,script=no,downscript=no", id,

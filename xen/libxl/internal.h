@@ -313,7 +313,6 @@ void backend_work(struct backend_op *op, backend_step *work, backend_step *then)
 /* Ends the operation: calls its callback with err and the sentence, and frees it. */
 void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-void backend_close_fd(int *fd);
 /* Ends the migration stream that op is sending or receiving, if it has one. */
 void backend_cut(struct backend_op *op);
 bool backend_busy(const struct backend *lx, uint32_t domid, const struct backend_op *except);

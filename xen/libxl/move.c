@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/libxl/affinity.h"
 #include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
@@ -227,7 +228,7 @@ static void suspended(struct backend_op *op)
     const char *why;
 
     op->scan.cut = backend_nobody_reads(op->fd);
-    backend_close_fd(&op->fd);
+    file_close_once(&op->fd);
     err = backend_lookup(op->lx, op->domid, &op->uuid, &info);
     if (!err) {
         backend_state(&info, &state, &reason);
@@ -383,7 +384,7 @@ static void restore_ended(struct backend_op *op)
 
     if (backend_early_continue(op) || op->ao)
         return;
-    backend_close_fd(&op->pipe);
+    file_close_once(&op->pipe);
     if (op->child_running) {
         if (op->rc)
             uv_process_kill(&op->child, SIGKILL);
@@ -453,7 +454,7 @@ static int start_checker(struct backend_op *op)
     err = uv_spawn(lx->loop, &op->child, &o);
     close(ends[1]);
     close(gate);
-    backend_close_fd(&op->fd);
+    file_close_once(&op->fd);
     op->child_running = err == 0;
     return err ? VI_EIO : 0;
 }

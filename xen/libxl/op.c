@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/consoles.h"
 #include "xen/disks/aliases/aliases.h"
@@ -16,13 +17,6 @@
 
 /* One more is refused with VI_EFULL. All guests may reboot, and the agent's requests are fewer. */
 #define OPS_MAX (2 * HV_GUESTS_MAX)
-
-void backend_close_fd(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-    *fd = -1;
-}
 
 struct backend_op *backend_op_new(struct backend *lx, backend_step *step)
 {
@@ -204,8 +198,8 @@ static void op_free(struct backend_op *op)
         }
     unqueue(op);
     backend_unwatch_target(op);
-    backend_close_fd(&op->fd);
-    backend_close_fd(&op->pipe);
+    file_close_once(&op->fd);
+    file_close_once(&op->pipe);
     if (op->config_set)
         libxl_domain_config_dispose(&op->config);
     if (op->disk_set)

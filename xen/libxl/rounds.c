@@ -23,6 +23,7 @@
 #include <xenctrl.h>
 
 #include "peer/base/array.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/libxl/early.h"
 #include "xen/libxl/hook/rounds.h"
@@ -118,7 +119,7 @@ static bool watch(struct backend_op *op, int fd, uv_poll_cb readable)
 
     if (!r || uv_poll_init(op->lx->loop, &r->poll, fd)) {
         free(r);
-        backend_close_fd(&fd);
+        file_close_once(&fd);
         return false;
     }
 
@@ -226,7 +227,7 @@ void backend_rounds_begin(struct backend_op *op)
     unlink(at.sun_path);
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd >= 0 && (bind(fd, (struct sockaddr *)&at, sizeof at) || listen(fd, 1)))
-        backend_close_fd(&fd);
+        file_close_once(&fd);
     if (watch(op, fd, on_connection))
         op->rounds->address = at;
     else

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/hypervisor.h"
 
 union address {
@@ -65,8 +66,7 @@ static bool find_listener(pid_t pid, int port, const char *path, union address *
 
     if (folder)
         closedir(folder);
-    if (process >= 0)
-        close(process);
+    file_close(process);
     return found;
 }
 
@@ -88,7 +88,6 @@ int vnc_connect(pid_t device_model, int port, const char *path, char *why, size_
     }
 
     snprintf(why, cap, "its VNC server can't be reached: %s", strerror(errno));
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return VI_EIO;
 }

@@ -77,8 +77,7 @@ static void on_closed(uv_handle_t *h)
 
 static void finish(struct call *c, int err, const char *why)
 {
-    if (c->fd >= 0)
-        close(c->fd);
+    file_close(c->fd);
     if (c->s->closing) {
         c->job->err = VI_ECANCELED;
         sim_job_answer(c->job);

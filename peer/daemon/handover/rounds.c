@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 
 #define AGAIN      (100 * VI_MSEC)
@@ -320,7 +321,5 @@ void handover_rounds_written(struct transit *t, int err)
 
 void handover_rounds_stream_ended(struct transit *t)
 {
-    if (t->copying.unread >= 0)
-        close(t->copying.unread);
-    t->copying.unread = -1;
+    file_close_once(&t->copying.unread);
 }

@@ -99,8 +99,7 @@ static bool read_image(void *path, uint64_t offset, uint8_t *into, size_t len)
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     bool whole = fd >= 0 && file_read_all_at(fd, into, len, offset);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return whole;
 }
 

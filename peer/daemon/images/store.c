@@ -333,8 +333,7 @@ static int settle(const char *folder, int fd, const char *from, const char *to)
     int dir = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC), err = VI_EIO;
     if (dir >= 0 && !fchmod(fd, 0444) && !fsync(fd) && !rename(from, to) && !fsync(dir))
         err = 0;
-    if (dir >= 0)
-        close(dir);
+    file_close(dir);
     return err;
 }
 
@@ -371,8 +370,7 @@ static int open_regular(const char *path, struct stat *st, char *why, size_t cap
     if (fd >= 0 && !fstat(fd, st) && S_ISREG(st->st_mode))
         return fd;
     snprintf(why, cap, "%s", fd < 0 ? strerror(errno) : "it is no regular file");
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return -1;
 }
 
@@ -419,8 +417,7 @@ int image_store_copy(const char *folder, const char *path, uint64_t size, struct
 
     if (err)
         unlink(copy);
-    if (to >= 0)
-        close(to);
+    file_close(to);
     close(from);
     return err;
 }
@@ -464,8 +461,7 @@ int image_part_open(struct image_part *part, const char *folder, const uint8_t h
     fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
     if (fd < 0 || ftruncate(fd, (off_t)size) || write_manifest(folder, hash, manifest, len)) {
         say(why, cap, path);
-        if (fd >= 0)
-            close(fd);
+        file_close(fd);
         return VI_EIO;
     }
     *part = (struct image_part){.fd = fd, .digest = image_digest_new(fd, size)};

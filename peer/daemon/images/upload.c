@@ -206,8 +206,7 @@ static void send_chunks(struct giving *g)
     for (unsigned r = 0; good && r < g->ask.n_ranges; r++)
         for (uint32_t i = 0; good && i < g->ask.ranges[r].n; i++)
             good = send_chunk(g, fd, g->ask.ranges[r].first + i, item);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     free(item);
 }
 

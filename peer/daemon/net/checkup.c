@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/version.h"
 #include "peer/daemon/net/internal.h"
 
@@ -22,9 +23,7 @@
 
 static void probe_end(struct checkup_probe *p)
 {
-    if (p->fd >= 0)
-        close(p->fd);
-    p->fd = -1;
+    file_close_once(&p->fd);
     p->used = false;
 }
 

@@ -31,8 +31,7 @@ static uint8_t *read_whole(const char *path, size_t most, size_t *len)
     uint8_t *bytes = fd < 0 ? NULL : malloc(most + 1);
 
     *len = bytes ? file_read(fd, bytes, most + 1) : 0;
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (*len > 0 && *len <= most)
         return bytes;
     free(bytes);
@@ -104,8 +103,7 @@ static const char *image_fault(const struct image_file *f, struct cloud_image *i
 
     if (!fault && image->qcow2 && (fstat(fd, &st) || !(st.st_mode & S_IROTH)))
         fault = "not every user may read its file: allow that with `chmod a+r`";
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return fault;
 }
 

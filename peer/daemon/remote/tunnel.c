@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/daemon/remote/relay.h"
 #include "peer/daemon/federation/visitors.h"
 
@@ -47,13 +48,6 @@ struct tunnel {
 };
 
 /* ---- a tunnel's life ---- */
-
-static void close_fd(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-    *fd = -1;
-}
 
 static int take_fd(int *fd)
 {
@@ -96,9 +90,9 @@ static void end(struct tunnel *t, const char *why)
     t->call = NULL;
     relay_close(t->relay);
     t->relay = NULL;
-    close_fd(&t->guest);
-    close_fd(&t->near);
-    close_fd(&t->far);
+    file_close_once(&t->guest);
+    file_close_once(&t->near);
+    file_close_once(&t->far);
     t->over = true;
 }
 
@@ -255,7 +249,7 @@ void remote_tunnel_join(struct daemon *d, struct rpc_call *call, const struct vi
     }
 
     /* The two relays share one pair. */
-    close_fd(&t->near);
+    file_close_once(&t->near);
     t->near = take_fd(&here->far);
     start_relay(here);
     start_relay(t);

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/common/link/wire.h"
 #include "xen/libxl/backend.h"
@@ -68,9 +69,7 @@ static void keep_hashes(struct agent_job *j)
 void agent_disk_forget(struct agent *a)
 {
     for (unsigned i = 0; i < AGENT_HASHES_MAX; i++) {
-        if (a->hashes[i].fd >= 0)
-            close(a->hashes[i].fd);
-        a->hashes[i].fd = -1;
+        file_close_once(&a->hashes[i].fd);
     }
 }
 
@@ -161,8 +160,7 @@ static int copy(struct agent_job *j, struct disks *d, const char **why)
     int fd = j->fd, hashes = q->hashes ? take_hashes(j->a, q) : -1;
     bool standby = q->method == AGENT_DISK_STANDBY_MIRROR || q->method == AGENT_DISK_STANDBY_SERVE;
     if (!is_stream(fd) || ((q->hashes || standby) && hashes < 0)) {
-        if (hashes >= 0)
-            close(hashes);
+        file_close(hashes);
         *why = "the copy's descriptors are missing, or aren't stream sockets";
         return VI_EINVAL;
     }

@@ -65,8 +65,7 @@ static void load(struct fence *f)
         return;
     if (fd >= 0 && !fstat(fd, &st) && S_ISREG(st.st_mode) && st.st_uid == geteuid())
         len = read(fd, f->record, sizeof f->record);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (len < 0 || tenures_decode(&f->tenures, f->record, (size_t)len))
         vi_log(VI_LOG_ERROR, "agent", "%s is ignored: it is damaged, or no agent has written it",
                f->path);

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "peer/base/bytes.h"
+#include "peer/base/file.h"
 
 #define HDR     ((int)sizeof(struct virtio_net_hdr))
 #define HEADERS (14 + 20 + 20)
@@ -135,9 +136,7 @@ bool agent_tap_superframes(char *why, size_t why_size)
     if (bad)
         snprintf(why, why_size,
                  "this kernel's TAPs %s, so frames are sent one by one, which is slower", bad);
-    if (t.tap >= 0)
-        close(t.tap);
-    if (t.guest >= 0)
-        close(t.guest);
+    file_close(t.tap);
+    file_close(t.guest);
     return !bad;
 }

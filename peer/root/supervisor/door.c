@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/root/supervisor/supervisor.h"
 
@@ -83,8 +84,7 @@ struct door *door_open(uv_loop_t *loop, const char *run_dir, door_on_peer *on_pe
     }
     vi_log(VI_LOG_ERROR, "supervisor", "%s/agent.sock: %s; check run-dir", run_dir,
            strerror(errno));
-    if (d->fd >= 0)
-        close(d->fd);
+    file_close(d->fd);
     free(d);
     return NULL;
 }
@@ -111,8 +111,7 @@ static int connect_once(const struct sockaddr_un *sa)
     int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
     if (fd >= 0 && !connect(fd, (const struct sockaddr *)sa, sizeof *sa) && is_one_of_us(fd))
         return fd;
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return -1;
 }
 

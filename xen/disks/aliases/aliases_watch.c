@@ -11,6 +11,7 @@
 #include <xenstore.h>
 
 #include "peer/base/clock.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
@@ -90,10 +91,8 @@ static void *run(void *watch)
 
 static void destroy(struct aliases_watch *w)
 {
-    if (w->fds[STOP].fd >= 0)
-        close(w->fds[STOP].fd);
-    if (w->fds[DEVICES].fd >= 0)
-        close(w->fds[DEVICES].fd);
+    file_close(w->fds[STOP].fd);
+    file_close(w->fds[DEVICES].fd);
     if (w->xs)
         xs_close(w->xs);
     free(w->known.disks);

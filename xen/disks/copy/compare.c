@@ -66,10 +66,8 @@ static int reading_open(struct reading *r, const char *path, const char *file, u
 static void reading_close(struct reading *r)
 {
     free(r->data);
-    if (r->disk >= 0)
-        close(r->disk);
-    if (r->holes >= 0)
-        close(r->holes);
+    file_close(r->disk);
+    file_close(r->holes);
 }
 
 static bool use_key(struct reading *r, const uint8_t key[DISK_KEY])

@@ -93,12 +93,9 @@ struct copier *copier_new(const struct disk_source *from)
 
 void copier_close(struct copier *c)
 {
-    if (c->disk >= 0)
-        close(c->disk);
-    if (c->file >= 0)
-        close(c->file);
-    if (c->holes >= 0)
-        close(c->holes);
+    file_close(c->disk);
+    file_close(c->file);
+    file_close(c->holes);
     c->disk = c->file = c->holes = -1;
 }
 

@@ -23,6 +23,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/copy/copier.h"
 #include "xen/disks/copy/history.h"
@@ -211,9 +212,7 @@ static void stop_sending(struct disk_copy *c)
     c->relay = NULL;
     c->sender = NULL;
     for (int i = KERNEL_END; i <= RELAY_END; i++) {
-        if (c->pair[i] >= 0)
-            close(c->pair[i]);
-        c->pair[i] = -1;
+        file_close_once(&c->pair[i]);
     }
 }
 

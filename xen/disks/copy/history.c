@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/pool.h"
@@ -79,9 +80,7 @@ struct history *history_new(struct disk_source *from, struct sender *sender, int
 
 static void unpin(struct history_pin *pin)
 {
-    if (pin->fd >= 0)
-        close(pin->fd);
-    pin->fd = -1;
+    file_close_once(&pin->fd);
 }
 
 void history_free(struct history *h)

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/copy/history.h"
 
 #define WHY 160
@@ -32,8 +33,7 @@ static int find_changes(struct marks *changed, const struct disk_target *to,
         mark(changed, (struct disk_range){0, to->sectors});
     else
         (void)to->history->changes(to->arg, &base, NULL, mark, changed);
-    if (base.fd >= 0)
-        close(base.fd);
+    file_close(base.fd);
     return 0;
 }
 

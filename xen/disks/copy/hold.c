@@ -8,6 +8,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/copy/flushes.h"
 #include "xen/disks/copy/keep.h"
@@ -74,8 +75,7 @@ static void look(void *arg, bool stream_ended)
 static void destroy(struct hold *h)
 {
     nbd_close(h->nbd);
-    if (h->file >= 0)
-        close(h->file);
+    file_close(h->file);
     free(h);
 }
 

@@ -13,6 +13,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/user.h"
 #include "xen/disks/kernel/watch.h"
@@ -151,7 +152,6 @@ void passes_end(struct passes *p)
     if (!p)
         return;
     watch_close(p->watch);
-    if (p->disk >= 0)
-        close(p->disk);
+    file_close(p->disk);
     free(p);
 }

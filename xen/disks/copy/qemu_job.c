@@ -14,6 +14,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/qemu_server.h"
 #include "xen/disks/kernel/qmp.h"
@@ -305,8 +306,7 @@ static void end_job(struct qemu_job *j)
         }
     }
     for (int i = QEMU_END; i <= OUR_END; i++)
-        if (j->pair[i] >= 0)
-            close(j->pair[i]);
+        file_close(j->pair[i]);
     free(j);
 }
 

@@ -99,8 +99,7 @@ static bool tell_driver(const struct vbd *v, const char *file)
     int fd = open(file, O_WRONLY | O_CLOEXEC);
     bool told = fd >= 0 && file_write_all(fd, v->name, strlen(v->name));
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return told;
 }
 

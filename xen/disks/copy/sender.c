@@ -14,6 +14,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/window.h"
@@ -335,8 +336,7 @@ static void destroy(struct sender *s)
 {
     while (!STAILQ_EMPTY(&s->queue))
         answered(s);
-    if (s->wake >= 0)
-        close(s->wake);
+    file_close(s->wake);
     pthread_cond_destroy(&s->changed);
     pthread_mutex_destroy(&s->lock);
     free(s);

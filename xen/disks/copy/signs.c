@@ -55,8 +55,7 @@ static bool has_data(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     bool has = fd >= 0 && (lseek(fd, 0, SEEK_DATA) >= 0 || errno != ENXIO);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return has;
 }
 

@@ -31,9 +31,7 @@ struct undo undo_open(const char *directory)
 
 void undo_close(struct undo *u)
 {
-    if (u->fd >= 0)
-        close(u->fd);
-    u->fd = -1;
+    file_close_once(&u->fd);
 }
 
 /* Encrypts or decrypts the piece that is at this place of the log. */

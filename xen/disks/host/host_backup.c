@@ -262,10 +262,8 @@ void backup_end_snapshots(struct disk_set_work *w)
         struct disk_saving *k = &w->saving[i];
         if (k->begun)
             h->devices->end_snapshot(w, &k->snapshot);
-        if (k->file >= 0)
-            close(k->file);
-        if (k->memory >= 0)
-            close(k->memory);
+        file_close(k->file);
+        file_close(k->memory);
     }
 
     disk_turn_begin(h, w->is_detached ? NULL : w->job);

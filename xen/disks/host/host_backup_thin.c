@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/host/host_set.h"
 #include "xen/disks/host/points/points.h"
@@ -70,9 +71,7 @@ int backup_thin_take(struct disk_set_work *w, char *why, size_t cap)
 void backup_thin_end(struct disk_set_work *w)
 {
     for (struct disk_saving *k = w->saving; k < w->saving + w->set.n; k++) {
-        if (k->snapshot.fd >= 0)
-            close(k->snapshot.fd);
-        k->snapshot.fd = -1;
+        file_close_once(&k->snapshot.fd);
     }
     if (vi_id_is_zero(&w->set.point))
         disk_snaps_abandon(w->job->host->store, w->drafts, w->set.n);

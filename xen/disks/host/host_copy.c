@@ -23,6 +23,7 @@
 
 #include "peer/base/assert.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/host/points/points.h"
@@ -89,8 +90,7 @@ static void close_stream(int fd, bool cut)
 {
     if (fd >= 0 && cut)
         shutdown(fd, SHUT_RDWR);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
 }
 
 static void free_way(struct disk_way *w)
@@ -552,8 +552,7 @@ static int start(struct disks *s, const struct vi_id *handover, const struct vi_
         j->way = new_way((struct disk_host *)s, j, fd, hashes, how & SERVES);
     if (!j || !j->way) {
         close(fd);
-        if (hashes >= 0)
-            close(hashes);
+        file_close(hashes);
         if (j)
             disk_job_later(j, VI_ENOMEM, "out of memory");
         return j ? 0 : err;

@@ -198,8 +198,7 @@ static void fill_work(struct disk_job *j)
     int from = open_checked(j, &image, &size);
 
     j->err = from < 0 ? from : fill(j, from, &image, size);
-    if (from >= 0)
-        close(from);
+    file_close(from);
 }
 
 /* ---- create */
@@ -607,8 +606,7 @@ static int check_format(struct disk_job *j, const char *path)
     int err =
         fd < 0 ? said(j, errno == ETXTBSY ? VI_ESTATE : VI_EIO, strerror(errno)) : check_raw(j, fd);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return err;
 }
 

@@ -150,8 +150,7 @@ static void fill(struct disk_job *j)
         /* A volume may be rounded up, and its disk then grows. */
         if (whole && !(clean_up_to(w, t, (uint64_t)lseek(t->fd, 0, SEEK_END)) && !fsync(t->fd)))
             cannot_write(w, i);
-        if (t->fd >= 0)
-            close(t->fd);
+        file_close(t->fd);
     }
 }
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/host/points/points.h"
@@ -77,8 +78,7 @@ static void confirm_work(struct disk_job *j)
 
 static void release_done(struct disk_job *j)
 {
-    if (j->fd >= 0)
-        close(j->fd);
+    file_close(j->fd);
     disk_job_done(j);
 }
 

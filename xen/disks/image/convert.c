@@ -22,6 +22,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/kernel/tool.h"
 
 /* Plus the process id: above the users of containers and of device models. */
@@ -191,7 +192,6 @@ int convert_qcow2(int from, int to, convert_progress *progress, void *arg, char 
     int err = run(path, files, progress, arg, why, cap);
 
     for (int i = INPUT; i <= ERRORS; i++)
-        if (files[i] >= 0)
-            close(files[i]);
+        file_close(files[i]);
     return err;
 }

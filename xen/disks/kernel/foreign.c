@@ -73,8 +73,7 @@ void foreign_free(struct foreign *f)
         return;
     while (f->all)
         foreign_unwatch(f, &f->all->id);
-    if (f->inotify >= 0)
-        close(f->inotify);
+    file_close(f->inotify);
     close(f->epoll);
     pthread_mutex_destroy(&f->mutex);
     free(f);
@@ -306,8 +305,7 @@ void foreign_track_writers(struct foreign *f, const struct vi_id *id, const char
     if (w)
         w->writers = fd;
     pthread_mutex_unlock(&f->mutex);
-    if (unneeded >= 0)
-        close(unneeded);
+    file_close(unneeded);
 }
 
 bool foreign_wrote_beside(struct foreign *f, const struct vi_id *id, pid_t thread)
@@ -320,8 +318,7 @@ bool foreign_wrote_beside(struct foreign *f, const struct vi_id *id, pid_t threa
     while (w && w->writers >= 0 && file_read_all(w->writers, &e, sizeof e)) {
         snprintf(task, sizeof task, "/proc/%d/task/%d", e.pid, thread);
         w->noted |= e.pid != getpid() && access(task, F_OK);
-        if (e.fd >= 0)
-            close(e.fd);
+        file_close(e.fd);
     }
     bool wrote = w && (w->noted || (w->writers < 0 && w->closed));
     pthread_mutex_unlock(&f->mutex);

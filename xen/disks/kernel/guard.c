@@ -6,6 +6,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
 
@@ -37,10 +38,8 @@ static void *run(void *arg)
 
 static void destroy(struct guard *g)
 {
-    if (g->events >= 0)
-        close(g->events);
-    if (g->stop >= 0)
-        close(g->stop);
+    file_close(g->events);
+    file_close(g->stop);
     free(g);
 }
 

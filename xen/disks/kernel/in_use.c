@@ -96,8 +96,7 @@ bool disk_is_claimed(const char *device)
 {
     int fd = open(device, O_RDONLY | O_CLOEXEC | O_EXCL);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return fd < 0 && errno == EBUSY;
 }
 

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
 
@@ -26,8 +27,7 @@ static bool is_loop_on(const char *device, const struct stat *file, struct loop_
     int fd = open(device, O_RDONLY | O_CLOEXEC);
     bool is = fd >= 0 && !ioctl(fd, LOOP_GET_STATUS64, loop) && loop->lo_inode == file->st_ino &&
               loop->lo_device == file->st_dev;
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return is;
 }
 
@@ -81,10 +81,8 @@ int loop_open_held(const char *file, unsigned sector_size, int *held, char path[
         err = loop_on(control_fd, fd, sector_size, held, path);
     if (err == VI_EIO || err == VI_EAGAIN)
         snprintf(why, cap, "%s: can't get a loop device: %s", file, strerror(errno));
-    if (control_fd >= 0)
-        close(control_fd);
-    if (fd >= 0)
-        close(fd);
+    file_close(control_fd);
+    file_close(fd);
     return err;
 }
 

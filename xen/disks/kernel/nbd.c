@@ -58,8 +58,7 @@ static bool set_queue(const char *device, const char *setting, const char *text)
     snprintf(path, sizeof path, "/sys/block/%.16s/queue/%.16s", device + strlen("/dev/"), setting);
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     bool well = fd >= 0 && file_write_all(fd, text, strlen(text));
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return well;
 }
 

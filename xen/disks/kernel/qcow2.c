@@ -83,8 +83,7 @@ static bool is_locked(const char *file)
     int fd = open(file, O_RDONLY | O_CLOEXEC);
     bool is = fd >= 0 && !fcntl(fd, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK;
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return is;
 }
 
@@ -93,8 +92,7 @@ int qcow2_flush(const char *device)
     int fd = open(device, O_RDONLY | O_CLOEXEC);
     bool well = fd >= 0 && !fsync(fd);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return well ? 0 : VI_EIO;
 }
 

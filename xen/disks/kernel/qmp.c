@@ -150,8 +150,7 @@ struct qmp *qmp_open(const char *socket_path, char *why, size_t cap)
 
 void qmp_close(struct qmp *q)
 {
-    if (q->fd >= 0)
-        close(q->fd);
+    file_close(q->fd);
 
     pthread_mutex_lock(&talks_lock);
     LIST_REMOVE(q, link);

@@ -14,6 +14,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/kernel/gate.h"
 
@@ -272,10 +273,8 @@ void snapshot_end(struct snapshot *s, pthread_mutex_t *tables, bool hurry)
     char why[WHY];
     int err = 0;
 
-    if (s->fd >= 0)
-        close(s->fd);
-    if (s->room_fd >= 0)
-        close(s->room_fd);
+    file_close(s->fd);
+    file_close(s->room_fd);
     s->fd = s->room_fd = -1;
 
     if (s->diverted[0] && !(hurry && s->holds))

@@ -20,6 +20,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/clock.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/disks/kernel/stalled.h"
 
@@ -124,8 +125,7 @@ static int await(const struct awaited *command, const char *const words[],
         end_program(pid, &p[1]);
     waiting_end();
 
-    if (p[1].fd >= 0)
-        close(p[1].fd);
+    file_close(p[1].fd);
     if (ended)
         return ended == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : VI_EIO;
     if (runs_on)
@@ -206,8 +206,7 @@ static int run(const char *group, const char *const words[], int printed, struct
     else if ((err = supervise(pid, group, words, limits, why, cap)) != 0 && err != VI_ETIMEDOUT)
         tool_complaint(words[0], errors, why, cap);
 
-    if (errors >= 0)
-        close(errors);
+    file_close(errors);
     return err ? VI_EIO : 0;
 }
 
@@ -227,8 +226,7 @@ int tool_run_on(const char *group, const char *const words[], char *out, size_t 
 
     if (!err && out)
         read_text(printed, out, size);
-    if (printed >= 0)
-        close(printed);
+    file_close(printed);
     return err;
 }
 

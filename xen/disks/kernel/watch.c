@@ -324,8 +324,7 @@ void watch_close(struct watch *w)
     if (w->lost)
         munmap(w->lost, PAGE);
     for (int i = DESCRIPTORS - 1; i >= 0; i--)
-        if (w->fd[i] >= 0)
-            close(w->fd[i]);
+        file_close(w->fd[i]);
 
     pthread_mutex_destroy(&w->lock);
     free(w->marks);

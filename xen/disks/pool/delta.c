@@ -213,8 +213,7 @@ int delta_find(const struct delta *d, char *why, size_t cap)
     FILE *list = fd < 0 ? NULL : fdopen(fd, "r");
 
     if (!list) {
-        if (fd >= 0)
-            close(fd);
+        file_close(fd);
         return vi_fail(VI_EIO, why, cap, "disk-folder takes no temporary file");
     }
 

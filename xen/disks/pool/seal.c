@@ -41,8 +41,7 @@ static bool read_file(const struct seals *s, const char *name, void *out, size_t
     int fd = openat(s->folder, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     bool whole = fd >= 0 && file_read_all(fd, out, len);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return whole;
 }
 

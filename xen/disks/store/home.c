@@ -150,8 +150,7 @@ int home_measure(enum home_kind kind, const char *path, uint64_t *sectors, uint6
     if (fd >= 0 && !fstat(fd, &st))
         err = kind == HOME_QCOW2 ? measure_qcow2(fd, &st, sectors, used)
                                  : disk_sectors(path, sectors);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (err)
         return err;
 
@@ -336,8 +335,7 @@ static bool sync_folder_of(const char *path)
     folder_of(path, folder);
     int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool synced = fd >= 0 && !fsync(fd);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return synced;
 }
 

@@ -77,8 +77,7 @@ static bool of_beginning(const char *device, size_t len, struct vi_id *out)
     int fd = disk_open_direct(device);
     bool known = data && fd >= 0 && file_read_all_at(fd, data, len, 0) && hash(out, data, len);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     free(data);
     return known;
 }

@@ -188,8 +188,7 @@ bool store_read_record(const struct disk_store *s, const char *file, struct disk
     char text[DISK_RECORD_MAX];
     int fd = openat(s->fd, file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof text);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return n >= 0 && !disk_record_decode(r, text, (size_t)n);
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/text.h"
 #include "xen/disks/store/store_internal.h"
@@ -420,8 +421,7 @@ static bool synced(const struct disk_store *s, const struct disk_record *r)
     disk_store_bytes(s, r, path);
     fd = open(path, O_RDONLY | O_CLOEXEC);
     well = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return well;
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/written.h"
@@ -175,8 +176,7 @@ static int open_device(struct disk_store *s, const struct disk_record *r, const 
     if (pooled && (err = store_open_volume(s, r, through, below, &held, why, cap)) != 0)
         return err;
     err = disk_open(name, below, r->sectors, path, why, cap);
-    if (held >= 0)
-        close(held);
+    file_close(held);
     if (err && through)
         (void)qcow2_close(below, bytes);
     if (err && file)

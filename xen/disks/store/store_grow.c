@@ -201,8 +201,7 @@ static int find_uncleared(const struct disk_store *s, const struct disk_record *
 
     int fd = openat(s->fd, f.name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     bool was_read = fd >= 0 && file_read_all(fd, &stored, sizeof stored);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (!was_read)
         return store_said(why, cap, VI_EIO, r, "disk-folder can't be read");
     *first = MIN(had, MAX(be64toh(stored), r->sectors));

@@ -31,8 +31,7 @@ static bool read_file(const struct disk_store *s, struct file f, struct proof *o
     int fd = openat(s->fd, f.name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     bool known = fd >= 0 && file_read_all(fd, out, sizeof *out);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return known;
 }
 

@@ -80,8 +80,7 @@ static int load_table(const struct disk_store *s, const struct disk_record *draf
         snprintf(table, sizeof table, "%u:%u 0", major(number), minor(number));
         err = dm_load(device, "linear", draft->sectors, table, why, cap);
     }
-    if (held >= 0)
-        close(held);
+    file_close(held);
     return err;
 }
 
@@ -277,8 +276,7 @@ static bool read_left(const struct disk_record *r, struct left *left)
     int fd = open(left_path(r).path, O_RDONLY | O_CLOEXEC);
     bool known = fd >= 0 && file_read_all(fd, left, sizeof *left);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return known;
 }
 

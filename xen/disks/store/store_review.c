@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/store/store_internal.h"
@@ -100,8 +101,7 @@ static int check_replacement(struct disk_store *s, const struct disk_record *r, 
     int fd = open(disk_store_outside(s, r).path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     const char *format = fd < 0 || disk_is_qcow2(r) ? NULL : home_other_format(fd);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (format)
         return vi_fail(VI_EINVAL, why, cap, "%s was raw, and looks like %s now",
                        disk_store_outside(s, r).path, format);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/stalled.h"
 #include "xen/disks/kernel/zeros.h"
@@ -119,8 +120,7 @@ static bool clear_end(const char *path, uint64_t sectors)
         zeros_write(fd, false, sectors * DISK_SECTOR, (all - sectors) * DISK_SECTOR, scratch) &&
         !fsync(fd);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     free(scratch);
     return cleared;
 }

@@ -76,10 +76,8 @@ bool pull_open(struct pull *p)
 
 void pull_close(struct pull *p)
 {
-    if (p->reader >= 0)
-        close(p->reader);
-    if (p->writer >= 0)
-        close(p->writer);
+    file_close(p->reader);
+    file_close(p->writer);
     free(p->scratch);
 
     disk_turn_begin(host_of(p), NULL);

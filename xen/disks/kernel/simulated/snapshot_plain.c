@@ -65,10 +65,8 @@ bool snapshot_plain_read(const struct snapshot *s, uint8_t *data, size_t len, ui
 
 void snapshot_plain_close(struct snapshot *s)
 {
-    if (s->fd >= 0)
-        close(s->fd);
-    if (s->room_fd >= 0)
-        close(s->room_fd);
+    file_close(s->fd);
+    file_close(s->room_fd);
     free(s->saved);
     s->saved = NULL;
     s->fd = s->room_fd = -1;

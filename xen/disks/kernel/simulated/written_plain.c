@@ -20,8 +20,7 @@ static int open_file(const char *path, int flags)
 /* A file that lacks something must go. */
 static bool close_file(const char *path, int fd, bool well)
 {
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return well || !unlink(path) || errno == ENOENT;
 }
 

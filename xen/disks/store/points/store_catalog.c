@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/store/catalog_slot.h"
 #include "xen/disks/store/identity.h"
@@ -127,8 +128,7 @@ static bool erase_slot(struct disk_store *s, unsigned slot)
     memset(c->bytes, 0, CATALOG_SLOT);
     bool is_erased =
         fd >= 0 && pwrite(fd, c->bytes, CATALOG_SLOT, offset_of(slot)) > 0 && !fdatasync(fd);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     mark_slot(c, slot, !is_erased);
     return is_erased;
 }
@@ -277,8 +277,7 @@ static int write_slot(struct disk_store *s, unsigned slot, char *why, size_t cap
     bool is_written =
         fd >= 0 && pwrite(fd, c->bytes, (size_t)len, offset_of(slot)) == len && !fdatasync(fd);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return is_written ? 0 : vi_fail(VI_EIO, why, cap, UNWRITABLE);
 }
 
@@ -340,8 +339,7 @@ int disk_catalog_read(struct disk_store *s, struct point_note *note, char *why, 
     int fd = open_catalog(s, O_RDONLY);
     bool is_read =
         fd >= 0 && !read_slot(c, fd, p->slot) && vi_id_equal(&c->entry.note.point, &note->point);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (!is_read)
         return vi_fail(VI_EIO, why, cap, "its description in `disk-pool` can't be read");
 

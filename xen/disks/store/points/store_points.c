@@ -134,8 +134,7 @@ static void load(struct disk_store *s, const struct vi_id *key)
     int fd = openat(s->fd, file_of(key, RECORD).name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     size_t len = fd < 0 ? 0 : file_read(fd, bytes, sizeof bytes);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (!p || s->n_points == POINTS_MAX || decode_as(disk_point, &p->is, bytes, len)) {
         vi_log(VI_LOG_WARN, "disk", "%s/%s isn't a valid record of a point; it is left alone",
                s->folder, file_of(key, RECORD).name);

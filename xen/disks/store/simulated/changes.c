@@ -8,6 +8,7 @@
 
 #include "peer/base/blocks.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/store/storage.h"
 
 #define CHUNK   (64 << 10)
@@ -51,9 +52,7 @@ int simulated_changes(const struct delta *d, char *why, size_t cap)
     int volume = open(d->volume, O_RDONLY | O_CLOEXEC);
     bool known = (base >= 0 || !d->base) && volume >= 0 && compare(d, base, volume);
 
-    if (base >= 0)
-        close(base);
-    if (volume >= 0)
-        close(volume);
+    file_close(base);
+    file_close(volume);
     return known ? 0 : vi_fail(VI_EIO, why, cap, "%s or its base can't be read", d->volume);
 }

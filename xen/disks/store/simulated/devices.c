@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/store/store_internal.h"
 
 void disk_store_plain_files(struct disk_store *s)
@@ -30,8 +31,7 @@ static bool locked(const char *path)
     struct flock lock = IN_USE;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     bool is = fd >= 0 && !fcntl(fd, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK;
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return is;
 }
 

@@ -17,6 +17,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/store/store_internal.h"
 #include "xen/disks/store/store_points.h"
 
@@ -188,10 +189,8 @@ bool simulated_fill(const struct disk_store *s, const struct disk_record *draft,
     int to = openat(s->fd, file_of(&draft->id, BYTES).name, O_WRONLY | O_CLOEXEC);
     bool copied = from >= 0 && to >= 0 && copy_data(from, to);
 
-    if (from >= 0)
-        close(from);
-    if (to >= 0)
-        close(to);
+    file_close(from);
+    file_close(to);
     return copied;
 }
 
