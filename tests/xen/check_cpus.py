@@ -88,7 +88,7 @@ def lifts_the_rate_limit():
     """in mode auto it is 0 while the busy guest talks, and the next agent restores it after a crash"""
     bridge = h1.json("env show web")["bridge"]
     h1.violin("mode auto")
-    h1.sh(f"ip link add talk type veth peer name talked; ip link set talked master {bridge} up; "
+    h1.sh(f"modprobe veth; ip link add talk type veth peer name talked; ip link set talked master {bridge} up; "
           "ip addr add 10.9.0.200/24 dev talk; ip link set talk up")
     assert (own := rate_limit())
     h1.type("web-1", "ping -q -i 0.2 -s 1400 10.9.0.200 &")
