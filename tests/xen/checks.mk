@@ -127,6 +127,12 @@ check-cluster: need-cloud
 	$(Q)$(MAKE) all
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 cluster "$(PYTHON) tests/xen/check_cluster.py"
 
+# The same with the example's Slurm, which starts the nodes for an MPI job.
+.PHONY: check-slurm-guests
+check-slurm-guests: need-cloud
+	$(Q)$(MAKE) all
+	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 slurm-guests "$(PYTHON) tests/xen/check_slurm_guests.py"
+
 # An MPI job in user-mode Linux outlives 20 minutes of parking, beside one that is paused.
 .PHONY: check-parked
 check-parked: need-xen need-xen-adapt
