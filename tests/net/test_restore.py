@@ -211,7 +211,7 @@ def the_site_is_lost():
     for line in advice:
         order(line)
     repack("wall", "sed -i s/networks/unknown/ backup.json")  # a backup may lack that field
-    assert "network card 2" in fails("guest restore changed.tar")
+    assert "network interface 2" in fails("guest restore changed.tar")
     cards = restore("changed.tar --name older --env inside,outside")["interfaces"]
     assert [card["environment"] for card in cards] == ["inside", "outside"]
     order("guest remove older --disks --yes")

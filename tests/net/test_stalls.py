@@ -57,7 +57,7 @@ def the_agent_builds_a_large_guest():
     with socket.socket(socket.AF_UNIX) as s:
         s.connect(f"{h1.dir}/sim/sim.sock")
         s.sendall(f"stall {LONG + 2 * TENURE}\n".encode())
-        wait_for("that is named", lambda: "the agent doesn't answer" in str(h1.status()["warnings"]))
+        wait_for("that is named", lambda: "the root process doesn't answer" in str(h1.status()["warnings"]))
         runs_on(TENURE)
         assert s.recv(99).startswith(b"ok")
     was_left_alone(domid)

@@ -142,9 +142,10 @@ def operations_say_that_they_wait_for_a_stalled_agent(world):
     commands = [Command(host, "disk create spare 1M"), Command(clerk, "guest reboot e-1")]
 
     clock.sleep(60)
-    assert notes_on(host) == {"disk.create": "waiting for the agent of host1, which doesn't answer"}, notes_on(host)
+    waiting = "waiting for the root process of host1, which doesn't answer"
+    assert notes_on(host) == {"disk.create": waiting}, notes_on(host)
     assert notes_on(clerk) == {"guest.reboot": "waiting for an answer from host1"}, notes_on(clerk)
-    assert "waiting for the agent of host1" in must(world, host, "operation list").output
+    assert "waiting for the root process of host1" in must(world, host, "operation list").output
     all_succeed(world, commands)
 
 
@@ -159,7 +160,7 @@ def a_migration_gives_up_on_an_agent_that_hangs(world):
     clock.sleep(650)
     (migration,) = [each for each in call(host.socket, "operation.list", {})
                     if each["kind"] == "migrate" and each["state"] != "done"]
-    assert "agent doesn't answer" in migration["error"]["message"], migration
+    assert "root process doesn't answer" in migration["error"]["message"], migration
 
     clock.sleep(100)
     assert running_on(host) == {"e-1"}

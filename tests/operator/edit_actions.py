@@ -138,7 +138,8 @@ def the_guest_has_left_between_two_calls(case):
     return case.is_a("guest clone") and policy(case) or case.is_a("guest clone", "guest add-disk") and outage(case)
 
 
-@explains("can't list its disks", "can keep no disks", "agent (of host. )?can't be reached", r"host\d: closed")
+@explains("can't list its disks", "can keep no disks", "root process (of host. )?can't be reached",
+          r"host\d: closed")
 def a_restart_ends_a_clone(case):
     return case.is_a("guest clone") and case.during("restart")
 

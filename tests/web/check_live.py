@@ -141,7 +141,7 @@ def a_hung_agent_leaves_no_figures():
     agent = [h3.pid_of("agent")]
     signal_each(agent, signal.SIGSTOP)
     try:
-        browser.shows("#issues", "host3: the agent doesn't answer")
+        browser.shows("#issues", "host3: the root process doesn't answer")
         assert "not known" in browser.text(".host:last-child") and "without those of host3" in browser.text("#figures")
         assert "till" in browser.text("#guest-rows") and "MiB" not in browser.text("#guest-rows")
     finally:

@@ -200,7 +200,7 @@ def loses_xenstore():
     hashes = rests(h2, "mail", BOTH)
     h2.sh(f"xenstore-write {crowd}")
     h2.violin("guest stop mail --force", check=False)
-    wait_for("the agent restarts", lambda: "so the agent restarts" in h2.sh("cat /var/log/violin.log"))
+    wait_for("the agent restarts", lambda: "root process restarts" in h2.sh("cat /var/log/violin.log"))
     h2.sh("xenstore-rm backend/vif")
     wait_for("the guest is gone", lambda: not facts.state_of(h2, "mail"))
     wait_for("it is started", lambda: h2.violin("guest start mail") is not None)

@@ -93,7 +93,7 @@ static void judge(struct backend *lx, uint32_t domid, libxl_domain_config *c,
     if (b->cmdline && strlen(b->cmdline) >= sizeof((struct hv_description *)0)->cmdline)
         obstacles_add(o, NULL, "its kernel command line is longer than 511 characters");
     if (c->num_nics > HV_VIFS_MAX)
-        obstacles_add(o, NULL, "it has more than %d network cards", HV_VIFS_MAX);
+        obstacles_add(o, NULL, "it has more than %d network interfaces", HV_VIFS_MAX);
     if (c->num_disks > HV_DISKS_MAX)
         obstacles_add(o, NULL, "it has more than %d disks", HV_DISKS_MAX);
 

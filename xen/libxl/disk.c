@@ -65,7 +65,8 @@ static bool judge(struct backend *lx, const libxl_device_disk *k, struct vi_id *
         obstacles_add(o, "detach it, make it writable, or use `disk-shared` if all hosts have it",
                       "disk %s is read-only, and no raw file that could become an image", vdev);
     } else if (!lx->disks) {
-        obstacles_add(o, "the agent's log says why", "disk %s: this host can't copy disks", vdev);
+        obstacles_add(o, "the root process's log says why", "disk %s: this host can't copy disks",
+                      vdev);
     } else if (disk_host_find(lx->disks, k->pdev_path, id)) {
         (void)disk_host_device(lx->disks, id, true, path, problem, sizeof problem);
         obstacles_add(o, NULL, "%s: %s", vdev, problem);
@@ -328,7 +329,7 @@ static void changed(struct backend_op *op)
 static void given_up(struct backend_op *op)
 {
     changed(op);
-    backend_finish(op, VI_EIO, "libxl could not attach it; the agent's log has the reason");
+    backend_finish(op, VI_EIO, "libxl could not attach it; the root process's log has the reason");
 }
 
 static void attached(struct backend_op *op)

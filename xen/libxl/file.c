@@ -67,7 +67,7 @@ static void rename_step(struct backend_op *op)
         backend_finish(op, VI_EEXIST,
                        "a file in " FOLDER " has that name: if it is its own, use `xl rename`");
     } else if (libxl_domain_rename(op->lx->ctx, op->domid, NULL, op->name)) {
-        backend_finish(op, VI_EIO, "libxl can't rename it; the agent's log has the reason");
+        backend_finish(op, VI_EIO, "libxl can't rename it; the root process's log has the reason");
     } else {
         backend_scan(op->lx, false);
         backend_finish(op, 0, "%s", "");

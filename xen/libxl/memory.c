@@ -406,8 +406,9 @@ static void rest_look(struct backend_op *op)
                      balloon_at_rest(&dom->balloon, now, target + video);
         op->held_at = now;
         if (!rests && hold(lx, dom, target, kb > video ? kb - video : kb)) {
-            backend_finish(op, VI_EIO,
-                           "its memory balloon can't be stopped; the agent's log has the reason");
+            backend_finish(
+                op, VI_EIO,
+                "its memory balloon can't be stopped; the root process's log has the reason");
             return;
         }
         target = op->held_kb = backend_memory_target(lx, op->domid);

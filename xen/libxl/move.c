@@ -170,9 +170,9 @@ int backend_receivable(struct backend_op *op, enum backend_purpose purpose, char
             return vi_fail(VI_EEXIST, why, cap, "another guest here has the same MAC address");
     for (unsigned i = 0; comes && !d->kept && i < d->n_vifs; i++)
         if (vi_id_is_zero(&d->vifs[i].environment))
-            return vi_fail(
-                VI_EUNSUPPORTED, why, cap,
-                "it has a network card outside its environment, and such a guest can't migrate");
+            return vi_fail(VI_EUNSUPPORTED, why, cap,
+                           "it has a network interface outside its environment, and such a guest "
+                           "can't migrate");
     if (comes && !backend_cpu_suits(lx, d->cpu_features))
         return vi_fail(VI_EUNSUPPORTED, why, cap,
                        "the CPUs of the two hosts offer guests different features");

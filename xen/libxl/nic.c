@@ -59,9 +59,10 @@ int backend_nics_build(struct backend *lx, const struct hv_description *d, libxl
         char bridge[16];
         bool outside = vi_id_is_zero(&d->vifs[i].environment);
         if (outside && !lx->outside) {
-            snprintf(why, cap,
-                     "it wants a network card to the outside, and this host's configuration has no "
-                     "outside-bridge");
+            snprintf(
+                why, cap,
+                "it wants a network interface to the outside, and this host's configuration has no "
+                "outside-bridge");
             return VI_EUNSUPPORTED;
         }
 

@@ -102,7 +102,7 @@ static void ask_for_scripts(const struct backend *lx, const libxl_domain_config 
         if (script && !script_allowed(lx, script) && !backend_nic_is_routed(&c->nics[i]))
             obstacles_allow_elsewhere(
                 o, "vif-scripts", script,
-                "a network card has a script that the destination must allow");
+                "a network interface has a script that the destination must allow");
     }
 }
 
@@ -126,12 +126,12 @@ static const char *why_not_nics(const struct backend *lx, const libxl_domain_con
     for (int i = 0; i < c->num_nics; i++) {
         const libxl_device_nic *nic = &c->nics[i];
         if (nic->script && !script_allowed(lx, nic->script))
-            return "it has a network card whose `script` isn't in this host's vif-scripts";
+            return "it has a network interface whose `script` isn't in this host's vif-scripts";
         if (nic->ifname && if_nametoindex(nic->ifname))
             return "this host has an interface that is called as its `vifname`";
         for (int j = 0; j < i; j++)
             if (nic->devid >= 0 && nic->devid == c->nics[j].devid)
-                return "two of its network cards have the same `devid`";
+                return "two of its network interfaces have the same `devid`";
     }
     return NULL;
 }
@@ -180,7 +180,8 @@ int backend_give_options(struct backend *lx, const struct hv_description *d, lib
     if (!json)
         return VI_EUNSUPPORTED;
     if (libxl_domain_config_from_json(lx->ctx, c, json)) {
-        snprintf(why, cap, "libxl doesn't accept its settings; the agent's log has the reason");
+        snprintf(why, cap,
+                 "libxl doesn't accept its settings; the root process's log has the reason");
         free(json);
         return VI_EUNSUPPORTED;
     }

@@ -344,7 +344,7 @@ static const struct option table[] = {
     NUMBER(N "mtu", "mtu", "0 1500", 68, 65535),
     WORD(N "model", "model", "rtl8139",
          "rtl8139 e1000 e1000e ne2k_pci pcnet virtio virtio-net virtio-net-pci vmxnet3",
-         "Violin doesn't know this network card"),
+         "Violin doesn't know this network interface"),
     TEXT(N "ip", "ip", NULL, option_is_addresses, "it has characters that can't be sent"),
     TEXT(N "ifname", "vifname", NULL, option_is_interface,
          "it could be the name of an interface of another host"),

@@ -69,8 +69,8 @@ static void keep(struct backend_op *op)
         memcpy(text + n, json, len);
         if (file_replace(path, text, (size_t)n + len, FILE_DURABLE))
             vi_log(VI_LOG_WARN, "xen",
-                   "%s: %s; if the agent crashes during this reboot, the guest is lost", path,
-                   strerror(errno));
+                   "%s: %s; if the root process crashes during this reboot, the guest is lost",
+                   path, strerror(errno));
     }
     free(text);
     free(json);

@@ -157,7 +157,8 @@ bool backend_scanning_begin(struct backend_op *op, struct backend_dom *dom)
         return false;
     }
     if (s->why_not == HV_LIVE && !dom->steered) { /* the agent has refused HV_STEP_ASK */
-        backend_finish(op, VI_EAGAIN, "%s", "the agent was too busy for a live copy; try again");
+        backend_finish(op, VI_EAGAIN, "%s",
+                       "the root process was too busy for a live copy; try again");
         return false;
     }
     op->scan.wanted = s->why_not == HV_LIVE;

@@ -39,7 +39,8 @@ static void note(struct backend_op *op, const char *text)
     op->noted = true;
     if (!backend_xs_write(op->lx, text, "%s", path))
         vi_log(VI_LOG_WARN, "xen",
-               "%s can't be written in xenstore; if the agent ends now, a paused domain may stay",
+               "%s can't be written in xenstore; if the root process ends now, a paused domain may "
+               "stay",
                path);
 }
 

@@ -21,8 +21,8 @@
 static _Noreturn void end_agent(const char *what, int error)
 {
     vi_log(VI_LOG_ERROR, "xen",
-           "xenstore didn't answer for %s (%s), so the agent restarts; guests keep running", what,
-           strerror(error));
+           "xenstore didn't answer for %s (%s), so the root process restarts; guests keep running",
+           what, strerror(error));
     _exit(EXIT_FAILURE);
 }
 

@@ -138,8 +138,9 @@ static int fill(struct sim_guest_config *c, const struct hv_description *d, cons
         memcpy(c->vifs[i].mac, d->vifs[i].mac, 6);
         sim_set_devid(c, i, start_devid_of(d, i));
         if (out && !outside) {
-            *why = "it wants a network card to the outside, and this host's configuration has no "
-                   "outside-bridge";
+            *why =
+                "it wants a network interface to the outside, and this host's configuration has no "
+                "outside-bridge";
             return VI_EUNSUPPORTED;
         }
         if (out)

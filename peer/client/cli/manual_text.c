@@ -42,7 +42,7 @@ const struct manual_section manual_after[] = {
      "An environment's bridge, vi- and the first digits of the environment's id, has no address "
      "and answers no ARP. What guests send to the host itself is dropped there, by a chain of "
      "nf_tables in a table of the bridge's name (`nft list table netdev vi-...`). If `nft flush "
-     "ruleset` removes it, the agent puts it back within seconds and logs that.\n"
+     "ruleset` removes it, the root process puts it back within seconds and logs that.\n"
      "A bridge normally hands frames to link-local groups (LLDP, LACP and others, "
      "01:80:c2:00:00:0x) to its host. Here they are forwarded among the environment's guests like "
      "any others.\n"
@@ -78,9 +78,9 @@ const struct manual_section manual_after[] = {
      "4\tIt was carried out, but not completely. What was done stays, and the output says what is "
      "missing.\n"
      "78\tThe configuration can't work, or a file in the state directory is damaged."},
-    {"Signals",
-     "SIGTERM and SIGINT end `violin peer` in order: first the peer, then the agent. Guests go on "
-     "running. SIGHUP does what `violin config reload` does."},
+    {"Signals", "SIGTERM and SIGINT end `violin peer` in order: first the peer, then the root "
+                "process. Guests go on "
+                "running. SIGHUP does what `violin config reload` does."},
     {"Files", "/etc/violin/violin.conf\tThe configuration; see violin.conf(5).\n"
               "/var/lib/violin\tThe host's keys, its journal, its members and environments. The "
               "directory belongs to the peer alone.\n"

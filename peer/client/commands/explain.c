@@ -261,7 +261,7 @@ static void print_host(const msgpack_object *r)
     if (cli_get(r, "uplink_used_pct"))
         printf("  uplink  %.0f %% used\n", cli_get_number(r, "uplink_used_pct", 0));
     else if (cli_get(r, "disk_busy_pct"))
-        printf("  uplink  not watched, because no card tells its speed: set `uplink-speed`\n");
+        printf("  uplink  not watched, because no interface tells its speed: set `uplink-speed`\n");
     if (cli_get(r, "disk_busy_pct"))
         printf("  disk    %.0f %% busy\n", cli_get_number(r, "disk_busy_pct", 0));
     if (cli_get(takes, "why_not"))

@@ -155,7 +155,7 @@ const struct cli_command cli_host_commands[] = {
     {.name = "peer",
      .args = "",
      .what = "Run the peer in the foreground.",
-     .text = "violin.service runs it. It consists of a supervisor, an agent with root's rights, "
+     .text = "violin.service runs it. It consists of a supervisor, a root process, "
              "and the unprivileged process "
              "that faces the network. SIGTERM ends them in order.",
      .here = do_peer},

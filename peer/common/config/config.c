@@ -41,7 +41,7 @@ static const struct key keys[] = {
     K_TEXT("state-dir", state_dir, "/var/lib/violin",
            "Directory with the peer's keys and its database. It belongs to the peer's user."),
     K_TEXT("agent-dir", agent_dir, "/var/lib/violin-agent",
-           "Directory with the state of the agent, the process that keeps root's rights. It "
+           "Directory with the state of the root process. It "
            "belongs to root."),
     K_TEXT("run-dir", run_dir, "/run/violin", "Directory with locks and sockets."),
     K_TEXT("socket", socket, "/run/violin/violin.sock",

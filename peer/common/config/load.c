@@ -297,7 +297,7 @@ static int check_together(const struct config *c, const char *name, char *why, s
         wrong = "`range-low` must be less than `range-high`";
     else if (strcmp(c->wake_on_lan, "auto") != 0 && config_yes(c->wake_on_lan) != 0 &&
              !config_wake_mac(c, mac))
-        wrong = "`wake-on-lan` must be `auto`, `off` or a card's address such as 3c:ec:ef:01:02:03";
+        wrong = "`wake-on-lan` must be `auto`, `off` or a MAC address such as 3c:ec:ef:01:02:03";
     if (wrong)
         snprintf(why, cap, "%s: %s", name, wrong);
     return wrong ? VI_EINVAL : 0;

@@ -165,7 +165,7 @@ static void say_what_is_slow(const struct step *s)
 
     keeper_say(g, REASON_NONE,
                s->view.awaits_memory ? "other guests are still giving up memory for it"
-                                     : "the agent of its host hasn't started it yet");
+                                     : "the root process of its host hasn't started it yet");
 }
 
 static void leave_to_other(const struct step *s, const struct guest_found *other)

@@ -107,7 +107,7 @@ static void take_response(struct agent_client *c, const struct link_message *m, 
 
     enum result kind = q->call.kind;
     int err = m->err ? m->err : read_result(q, &r, &v);
-    const char *text = err && !m->err ? "the agent's answer isn't whole" : m->text;
+    const char *text = err && !m->err ? "the root process's answer isn't whole" : m->text;
     if (!err && !q->is_given_up && (kind == R_ENV || kind == R_QUEUE || kind == R_VIEW)) {
         given = *fd;
         *fd = -1;
@@ -226,7 +226,7 @@ static void on_message(void *arg, const struct link_message *m, int *fd)
 static void on_lost(void *arg, const char *why)
 {
     struct agent_client *c = arg;
-    agent_calls_end(c, VI_EIO, "the agent has ended; the supervisor starts it again");
+    agent_calls_end(c, VI_EIO, "the root process has ended; the supervisor starts it again");
     if (c->on_lost)
         c->on_lost(c->arg, why);
 }

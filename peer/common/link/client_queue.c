@@ -19,7 +19,7 @@
 
 #define LISTS_OPEN   2 /* so that a caller needn't wait for the end of the regular list */
 #define MAKINGS_OPEN 32
-#define SILENT       "the host's agent doesn't answer: see `violin status` on that host"
+#define SILENT       "the host's root process doesn't answer: see `violin status` on that host"
 
 static const struct {
     unsigned open_max;

@@ -167,6 +167,7 @@ void answers_do_host_news(struct daemon *d, struct rpc_call *call)
 
     struct vi_writer *w = rpc_begin_map(call);
     put_uint(w, "suggestions", answers_todo_count(d));
+    put_flag(w, "stalled", host_is_stalled(d, daemon_now()));
     put_array(w, "warnings");
     for (unsigned i = 0; i < WARNINGS; i++)
         if (daemon_warning(d, i)[0])

@@ -397,7 +397,7 @@ void backup_restore_from(struct backup_job *j, int fd)
     j->awaits++;
     int err = disks->ops->restore(disks, &j->m.disks, fd, on_written, j);
     if (err)
-        on_written(j, err, "its agent can't be reached");
+        on_written(j, err, "its root process can't be reached");
 }
 
 /* A short stream may not even have arrived yet. */

@@ -62,10 +62,11 @@ static void miss(struct backup_job *j, unsigned card, const char *wanted)
             "there is no environment `%s`: use `violin env create %s%s`, or another with `--env`",
             name, name, options);
     else
-        restore_obstacle(j, VI_ENOTFOUND,
-                         "the backup doesn't name the environment of network card %u: give one for "
-                         "each card, like `--env inside,outside`",
-                         card + 1);
+        restore_obstacle(
+            j, VI_ENOTFOUND,
+            "the backup doesn't name the environment of network interface %u: give one for "
+            "each interface, like `--env inside,outside`",
+            card + 1);
 }
 
 /* Splits `--env`; "" is a card's own environment. One name stands for the guest's own environment.
@@ -78,10 +79,10 @@ static bool read_wanted(struct backup_job *j, char *list, const char *wanted[HV_
     while (list && n < cards)
         wanted[n++] = strsep(&list, ",");
     if (list || (n != 1 && n != cards)) {
-        restore_obstacle(
-            j, VI_EINVAL,
-            "`--env %s` doesn't fit its %u network card(s): name one environment, or one for each",
-            j->env, g->n_vifs);
+        restore_obstacle(j, VI_EINVAL,
+                         "`--env %s` doesn't fit its %u network interface(s): name one "
+                         "environment, or one for each",
+                         j->env, g->n_vifs);
         return false;
     }
 

@@ -189,7 +189,7 @@ static void begin_sending(void *arg)
     if (fd < 0)
         backup_job_free(j);
     else if (disks->ops->backup(disks, &j->m.disks, fd, on_taken, on_saved, j))
-        refuse(j, VI_EIO, "the agent of %s can't be reached", j->d->me.name);
+        refuse(j, VI_EIO, "the root process of %s can't be reached", j->d->me.name);
     else if (quiesce_expected(j->quiesce) != CONSISTENCY_FROZEN)
         thaw(j); /* its answer needn't wait for the snapshots */
 }
@@ -243,7 +243,7 @@ static bool has_devices(struct backup_job *j)
         if (!host_disk(j->d, id)->direct)
             continue;
         if (host_disk_rebind(j->d, id, on_rebound, j))
-            return refuse(j, VI_EIO, "the agent of %s can't be reached", j->d->me.name);
+            return refuse(j, VI_EIO, "the root process of %s can't be reached", j->d->me.name);
 
         j->awaits++;
         return false;

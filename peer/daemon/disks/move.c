@@ -9,7 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 
-#define AGENT_BUSY "the agent can't be asked now: try again in a moment"
+#define AGENT_BUSY "the root process can't be asked now: try again in a moment"
 
 static bool is_moving(const struct disk_making *m)
 {

@@ -54,7 +54,7 @@ static bool disks_there(struct daemon *d, struct rpc_call *call)
     if (host_disks(d)->ops)
         return true;
     rpc_error(call, VI_EUNSUPPORTED,
-              "this host has no writable disks: its agent doesn't support them");
+              "this host has no writable disks: its root process doesn't support them");
     return false;
 }
 
@@ -154,7 +154,7 @@ static void create(struct order *o)
                                disks_making_progress, on_created, m);
     m->used = !err;
     if (err) {
-        failed(o, err, "the agent can't be asked now: try again in a moment");
+        failed(o, err, "the root process can't be asked now: try again in a moment");
         return;
     }
 
@@ -355,7 +355,7 @@ void disks_do_disk_adopt(struct daemon *d, struct rpc_call *call)
     memcpy(o->name, name, sizeof o->name);
     err = all->ops->adopt(all, &o->disk, name, path, on_adopted, o);
     if (err)
-        failed(o, err, "the agent can't be asked now: try again in a moment");
+        failed(o, err, "the root process can't be asked now: try again in a moment");
 }
 
 /* ---- remove ---- */
@@ -471,7 +471,7 @@ static void remove_copy(struct daemon *d, struct rpc_call *call, const struct di
         err = all->ops->remove(all, &k->record.id, on_removed, o);
     if (err) {
         LIST_REMOVE(o, link);
-        failed(o, err, "the agent can't be asked now: try again in a moment");
+        failed(o, err, "the root process can't be asked now: try again in a moment");
     }
 }
 

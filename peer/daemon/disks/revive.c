@@ -114,7 +114,7 @@ static void on_copies(struct disk_copies *q, const struct disk_info *k)
         provision_disk_keep(q->d, &r->disk);
         int err = agent->ops->revive(agent, &r->disk, on_revived, r);
         if (err)
-            rpc_error(q->call, err, "the agent can't be asked now: try again in a moment");
+            rpc_error(q->call, err, "the root process can't be asked now: try again in a moment");
     }
 }
 

@@ -34,7 +34,7 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
 
     if (!all->ops)
         rpc_error(call, VI_EUNSUPPORTED,
-                  "this host has no writable disks: its agent doesn't support them");
+                  "this host has no writable disks: its root process doesn't support them");
     else if (!all->known)
         rpc_error(call, VI_EAGAIN, "%s", NOT_YET);
     else if (home)

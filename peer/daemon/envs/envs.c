@@ -566,10 +566,11 @@ static int set_allowed(struct daemon *d, const struct env *e, const char *domain
                        "%s belongs to the domain %s: only that domain allows and denies it others",
                        e->def.name, e->def.home);
     if (allow && env_is_cardless(&e->def))
-        return vi_fail(VI_EUNSUPPORTED, why, cap,
-                       "the guests of %s stay in this domain: without a network card, another one "
-                       "couldn't tell them from its own",
-                       e->def.name);
+        return vi_fail(
+            VI_EUNSUPPORTED, why, cap,
+            "the guests of %s stay in this domain: without a network interface, another one "
+            "couldn't tell them from its own",
+            e->def.name);
     if (net_check_change_right(d, why, cap))
         return VI_EAUTH;
     def = e->def;

@@ -70,13 +70,13 @@ double envs_unmanaged_steal(const struct daemon *d, const struct hv_guest *g)
 const char *envs_why_unmanaged(const struct hv_guest *g, char *out, size_t cap)
 {
     if (g->n_vifs && !g->vifs[0].bridge[0])
-        snprintf(out, cap, "its network card is on no bridge");
+        snprintf(out, cap, "its network interface is on no bridge");
     else if (g->n_vifs)
         snprintf(out, cap, "its bridge `%s` is no environment's", g->vifs[0].bridge);
     else if (g->unread)
-        snprintf(out, cap, "its network cards aren't known, so it is in no environment");
+        snprintf(out, cap, "its network interfaces aren't known, so it is in no environment");
     else
-        snprintf(out, cap, "it has no network card, so it is in no environment");
+        snprintf(out, cap, "it has no network interface, so it is in no environment");
     return out;
 }
 

@@ -67,7 +67,8 @@ const char *bottleneck_remedy(enum bottleneck_kind kind)
 {
     switch (kind) {
     case BOTTLENECK_NONE: break;
-    case BOTTLENECK_THREADS: return "Raise `overlay-threads`, and restart the agent and the peer";
+    case BOTTLENECK_THREADS:
+        return "Raise `overlay-threads`, and restart the root process and the peer";
     case BOTTLENECK_FLOWS:
         return "Each connection has one thread, so use more connections, or keep their guests on "
                "one host";

@@ -149,7 +149,7 @@ static int name_bridge(struct daemon *d, struct env *e, const char *bridge, char
     if (!env_is_lan(&e->def) || strcmp(e->def.home, d->me.cert.domain) != 0)
         return vi_fail(VI_ESTATE, why, cap, "%s %s", e->def.name,
                        env_is_lan(&e->def) ? "is another domain's LAN, and comes over the overlay"
-                                           : "is for guests without a network card");
+                                           : "is for guests without a network interface");
     if (!strcmp(bridge, e->lan.bridge))
         return 0;
     if (!strcmp(bridge, IFACE_NO_BRIDGE))

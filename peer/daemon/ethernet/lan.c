@@ -518,7 +518,8 @@ void ethernet_do_env_attach(struct daemon *d, struct rpc_call *call)
         l->spare = spare;
         ask_socket(l);
         if (!l->asked)
-            refuse_attachment(l, VI_EIO, "the agent can't be asked now: try again in a moment");
+            refuse_attachment(l, VI_EIO,
+                              "the root process can't be asked now: try again in a moment");
     }
 }
 

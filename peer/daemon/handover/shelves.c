@@ -10,7 +10,7 @@
 #include "peer/daemon/handover/packing.h"
 #include "peer/daemon/images/images.h"
 
-_Static_assert(PACK_FRAME <= DISK_LOAN_MAX, "the agent reads what a library asks for");
+_Static_assert(PACK_FRAME <= DISK_LOAN_MAX, "the root process reads what a library asks for");
 _Static_assert(HV_HASH_SIZE == LIBRARY_KEY, "an image's hash is its key");
 
 struct lender {

@@ -80,8 +80,9 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     d->host->listing = false;
     d->host->machine.free_kb = d->host->free_kb;
     if (err == VI_EPROTO)
-        daemon_warn(d, WARN_HYPERVISOR,
-                    "the agent's list of guests isn't whole, so Violin goes by an older one");
+        daemon_warn(
+            d, WARN_HYPERVISOR,
+            "the root process's list of guests isn't whole, so Violin goes by an older one");
     else if (d->host->hv_there && err != VI_ETIMEDOUT)
         daemon_warn(d, WARN_HYPERVISOR, NULL);
     if (err)
@@ -161,7 +162,7 @@ static void no_soft_reset(struct daemon *d, const struct vi_id *uuid)
     const char *name = g ? g->name : vi_uuid_format(uuid, text);
     daemon_record(d, EVENT_OF_GUEST, name, "%s reboots instead of its soft reset (kexec): %s", name,
                   g && g->type != HV_HVM ? "Xen does that only for `type = \"hvm\"`"
-                                         : "it failed, and the agent's log has the reason");
+                                         : "it failed, and the root process's log has the reason");
 }
 
 static void update_ignored(struct daemon *d, const struct vi_id *uuid)
@@ -219,7 +220,7 @@ static void on_hv_event(void *arg, const struct hv_event *ev)
 static void on_lost(void *arg, const char *why)
 {
     struct daemon *d = arg;
-    vi_log(VI_LOG_ERROR, "agent", "the agent has ended (%s): violin starts again", why);
+    vi_log(VI_LOG_ERROR, "agent", "the root process has ended (%s): violin starts again", why);
     daemon_stop(d, 1);
 }
 
@@ -240,9 +241,10 @@ int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap)
 {
     d->host->agent = agent_client_open(&d->loop, link_fd, on_lost, d);
     if (!d->host->agent)
-        return vi_fail(VI_EINVAL, why, cap,
-                       "there is no connection to the agent: use `violin peer`, which starts this "
-                       "process itself");
+        return vi_fail(
+            VI_EINVAL, why, cap,
+            "there is no connection to the root process: use `violin peer`, which starts this "
+            "process itself");
     host_standstill_open(d);
     buffers_are_enlarged_by(enlarge_buffers, d->host->agent);
     d->host->hv = agent_client_hypervisor(d->host->agent);
@@ -253,14 +255,20 @@ int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap)
     return 0;
 }
 
+bool host_is_stalled(const struct daemon *d, vi_time now)
+{
+    return d->host->listing && now - d->host->look > LIST_HANGS;
+}
+
 void host_guests_turn(struct daemon *d, vi_time now)
 {
     host_waiting_turn(d);
     host_starts_turn(d, now);
-    if (d->host->listing && now - d->host->look > LIST_HANGS)
-        daemon_warn(d, WARN_HYPERVISOR,
-                    "the agent doesn't answer, perhaps because it builds a very large guest: it is "
-                    "restarted after 15 minutes");
+    if (host_is_stalled(d, now))
+        daemon_warn(
+            d, WARN_HYPERVISOR,
+            "the root process doesn't answer, perhaps because it builds a very large guest: it is "
+            "restarted after 15 minutes");
     if (host_guests_deadline(d) > now)
         return;
     d->host->next_list = now + LIST_EVERY;

@@ -176,6 +176,8 @@ struct agent_client *host_agent(const struct daemon *d);
 /* Has the daemon read its journal, and resumed the migrations in it? Until then nobody knows which
  * guests are on their way. */
 bool host_recovered(const struct daemon *d);
+/* The agent doesn't answer, so the list of guests is outdated. */
+bool host_is_stalled(const struct daemon *d, vi_time now);
 void host_set_recovered(struct daemon *d);
 /* Does the list have the operator's memory and weights? peer/daemon/convert/ sees to that. */
 bool host_recalled(const struct daemon *d);

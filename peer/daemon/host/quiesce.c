@@ -134,7 +134,7 @@ static void ask(struct quiesce *q, enum hv_setting what)
     q->asks = true;
     q->asked = what;
     if (h->ops->change(h, q->domid, &q->guest, what, request, on_answer, q))
-        on_answer(q, VI_EIO, "the host's agent can't be reached");
+        on_answer(q, VI_EIO, "the host's root process can't be reached");
 }
 
 /* ---- the phases ---- */

@@ -31,7 +31,8 @@ static void write_whom_it_awaits(const struct running *r, struct vi_writer *w)
     char note[OPERATION_TEXT];
 
     if (is_here && agent_client_is_late(host_agent(d)))
-        snprintf(note, sizeof note, "waiting for the agent of %s, which doesn't answer", called);
+        snprintf(note, sizeof note, "waiting for the root process of %s, which doesn't answer",
+                 called);
     else if (!is_here && r->calling && daemon_now() - r->called_at > SLOW_ANSWER)
         snprintf(note, sizeof note, "waiting for an answer from %s", called);
     else

@@ -280,7 +280,7 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
     if (v->awaited) /* only the answer to an invitation knows it */
         pg->awaited = v->copy;
     if (pg->step_due && daemon_now() > pg->step_due)
-        return say(why, SURVIVE_UNFIT, "its agent doesn't answer");
+        return say(why, SURVIVE_UNFIT, "its root process doesn't answer");
 
     if (!vi_id_equal(&pg->copy, &v->copy)) {
         if (pg->busy)

@@ -499,12 +499,13 @@ static void on_outside(struct places_hosts *v)
         return;
     }
     if (vi_id_is_zero(&m->head_host) || !at)
-        rpc_error(m->call, VI_EUNSUPPORTED,
-                  "nothing was made: a head has a second network card outside, and no host of the "
-                  "domain has `outside-bridge` in its configuration");
+        rpc_error(
+            m->call, VI_EUNSUPPORTED,
+            "nothing was made: a head has a second network interface outside, and no host of the "
+            "domain has `outside-bridge` in its configuration");
     else
         rpc_error(m->call, VI_EUNSUPPORTED,
-                  "nothing was made: a head has a second network card outside, and the "
+                  "nothing was made: a head has a second network interface outside, and the "
                   "configuration of %s has no `outside-bridge`",
                   at);
 }

@@ -152,7 +152,7 @@ static void on_agent(void *arg, int err, const char *detail)
 static void await(struct yielding *y, int err)
 {
     if (err)
-        hinder(y, "the agent can't be reached");
+        hinder(y, "the root process can't be reached");
     else
         y->awaits++;
 }

@@ -157,7 +157,7 @@ static void give_devices(struct replica_offer *o)
 
         o->refs++;
         if (host_disk_rebind(o->d, &k->record.id, on_rebound, o))
-            on_rebound(o, VI_EIO, "its host's agent can't be reached");
+            on_rebound(o, VI_EIO, "its host's root process can't be reached");
         return;
     }
     call_method(o, rpc_find(o->d->replicas->methods, FILE_METHOD), on_file);
@@ -273,7 +273,7 @@ static void begin_sending(void *offer)
     o->phase = SENDS;
     o->refs++;
     if (agent->ops->point(agent, &order, &o->m.disks, fd, on_stage, on_sent, o))
-        on_sent(o, VI_EIO, "its agent can't be reached");
+        on_sent(o, VI_EIO, "its root process can't be reached");
 }
 
 /* One guest at a time: the store takes their snapshots one after another, while they wait. */

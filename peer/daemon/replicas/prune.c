@@ -80,7 +80,7 @@ void prune_remove(struct daemon *d, const struct point *p, struct rpc_call *call
 
     int err = agent->ops->point(agent, &order, NULL, -1, NULL, on_removed, d);
     if (err)
-        on_removed(d, err, "the agent can't be reached");
+        on_removed(d, err, "the root process can't be reached");
 }
 
 /* ---- choosing ---- */

@@ -56,7 +56,7 @@ static bool send_if_asked(struct daemon *d, struct rpc_call *call, const struct 
 
     choose_disks(d, p, only, &set);
     return !agent->ops->backup(agent, &set, fd, NULL, on_sent, NULL) ||
-           rpc_refuse(call, VI_EIO, "the agent of %s can't be reached", d->me.name);
+           rpc_refuse(call, VI_EIO, "the root process of %s can't be reached", d->me.name);
 }
 
 void replicas_do_point_read(struct daemon *d, struct rpc_call *call)

@@ -276,7 +276,7 @@ static void receive_from(struct replica_round *r, int fd)
     enter(r, RECEIVES);
     r->agent_works = true;
     if (agent->ops->point(agent, &order, &r->m.disks, fd, on_progress, on_received, r))
-        on_received(r, VI_EIO, "this host's agent can't be reached");
+        on_received(r, VI_EIO, "this host's root process can't be reached");
 }
 
 static struct replica_round *connecting(struct daemon *d, const struct vi_id *id)
@@ -389,7 +389,7 @@ static void tell_of_failure(const struct replica_round *r)
     struct replica *guest = r->replica;
 
     snprintf(guest->problem, sizeof guest->problem, "%s",
-             r->why[0] ? r->why : "this host's agent doesn't list its point");
+             r->why[0] ? r->why : "this host's root process doesn't list its point");
     if (r->outcome != ROUND_WAS_PUT_OFF && !guest->schedule.has_failed)
         daemon_record(r->d, EVENT_OF_GUEST, guest->name, "%s has got no point: %s", guest->name,
                       guest->problem);

@@ -258,7 +258,7 @@ static void answer_points(struct daemon *d, void *asking, int err)
 {
     const struct asking *a = asking;
 
-    if (rpc_failed(a->call, err, "this host's agent doesn't list its points"))
+    if (rpc_failed(a->call, err, "this host's root process doesn't list its points"))
         return;
     if (!are_known(d, a->call))
         return;

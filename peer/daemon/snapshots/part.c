@@ -268,7 +268,7 @@ static void list_snapshots(struct part *p, disks_snaps_done *then)
     struct disks *agent = host_disks(p->d)->ops;
 
     if (p->d->stopping || agent->ops->snapshots(agent, then, p))
-        rpc_error(p->call, VI_EAGAIN, "the agent can't be asked now: try again in a moment");
+        rpc_error(p->call, VI_EAGAIN, "the root process can't be asked now: try again in a moment");
 }
 
 /* ---- snapshot.tally ---- */
@@ -398,7 +398,7 @@ static void tell_agent(struct part *p)
     struct disks *agent = host_disks(p->d)->ops;
 
     if (p->d->stopping || agent->ops->snapshot(agent, &p->order, on_stepped, p))
-        on_stepped(p, VI_EIO, "the agent can't be asked now");
+        on_stepped(p, VI_EIO, "the root process can't be asked now");
 }
 
 /* Until the witnesses have recorded that a standby copy no longer counts, a failover would undo the

@@ -7,7 +7,7 @@
 #include "peer/daemon/handover/disk_line.h"
 #include "peer/daemon/standby/standby.h"
 
-#define STANDBY_NO_AGENT "the agent can't be asked about disks now"
+#define STANDBY_NO_AGENT "the root process can't be asked about disks now"
 
 struct mirror_disk {
     struct mirror *mirror;

@@ -122,7 +122,7 @@ void mirrors_forget(struct daemon *d, const struct vi_id *guest, const struct mi
 static void on_stream_done(void *arg, enum disk_way way, int err, const char *why)
 {
     (void)way;
-    mirror_break(arg, err ? why : "an agent has closed the stream");
+    mirror_break(arg, err ? why : "a root process has closed the stream");
     mirror_unref(arg);
 }
 

@@ -62,7 +62,7 @@ static int take_lock(const char *run_dir)
         close(fd);
         usleep(100000);
     }
-    vi_log(VI_LOG_ERROR, "agent", "%s: another agent still runs; end it first", path);
+    vi_log(VI_LOG_ERROR, "agent", "%s: another root process still runs; end it first", path);
     return -1;
 }
 
@@ -92,9 +92,10 @@ static const char *own_folder(const char *path)
 {
     struct stat st;
     if ((mkdir(path, 0700) && errno != EEXIST) || lstat(path, &st)) {
-        vi_log(VI_LOG_WARN, "agent",
-               "%s: %s; set agent-dir, or a guest is lost if the agent dies while it reboots", path,
-               strerror(errno));
+        vi_log(
+            VI_LOG_WARN, "agent",
+            "%s: %s; set agent-dir, or a guest is lost if the root process dies while it reboots",
+            path, strerror(errno));
         return NULL;
     }
     if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid() || st.st_mode & (S_IWGRP | S_IWOTH)) {
@@ -454,7 +455,7 @@ int agent_main(const struct agent_options *o)
     a->control = link_open(&a->loop, o->control_fd, on_control_message, on_control_lost, a);
     if (!a->control) {
         vi_log(VI_LOG_ERROR, "agent",
-               "the agent can't be started by hand: start `violin peer`, which starts it");
+               "the root process can't be started by hand: start `violin peer`, which starts it");
         status = EXIT_CONFIG;
         stop(a);
     } else if (a->witness_only) {

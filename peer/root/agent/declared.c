@@ -178,7 +178,8 @@ static void on_ovs_port(void *arg, bool good)
     if (!e || j->generation != j->a->generation) {
         agent_answer(j, VI_ECANCELED, "");
     } else if (!good) {
-        fail(j, e, VI_EIO, "ovs-vsctl can't add a port to it; the agent's log has the reason");
+        fail(j, e, VI_EIO,
+             "ovs-vsctl can't add a port to it; the root process's log has the reason");
     } else {
         e->declared.ovs_port = (int)if_nametoindex(pair_of(&e->id).port);
         finish(j, e);

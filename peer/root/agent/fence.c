@@ -67,8 +67,8 @@ static void load(struct fence *f)
         len = read(fd, f->record, sizeof f->record);
     file_close(fd);
     if (len < 0 || tenures_decode(&f->tenures, f->record, (size_t)len))
-        vi_log(VI_LOG_ERROR, "agent", "%s is ignored: it is damaged, or no agent has written it",
-               f->path);
+        vi_log(VI_LOG_ERROR, "agent",
+               "%s is ignored: it is damaged, or no root process has written it", f->path);
 }
 
 /* ---- turns ----------------------------------------------------------------------------------- */
@@ -411,10 +411,11 @@ void agent_fence_close(struct agent *a)
         vi_log(VI_LOG_ERROR, "agent",
                "protected guests can't be paused, so the watchdog will reset this host");
     else if (f->logged)
-        vi_log(VI_LOG_WARN, "agent",
-               "the agent ends with the watchdog disarmed; protected guests that stay paused, "
-               "because other hosts may start them: %u",
-               f->logged);
+        vi_log(
+            VI_LOG_WARN, "agent",
+            "the root process ends with the watchdog disarmed; protected guests that stay paused, "
+            "because other hosts may start them: %u",
+            f->logged);
     if (on_xen(a))
         fencing_xen_close(f->tenures.host);
     uv_close((uv_handle_t *)&f->timer, close_report);

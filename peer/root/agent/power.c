@@ -43,7 +43,8 @@ static void on_ended(uv_process_t *p, int64_t status, int signal)
                  COMMAND_MS / 1000);
     else if (status)
         snprintf(why, sizeof why,
-                 "the command ended with status %d; the agent's log has its output", (int)status);
+                 "the command ended with status %d; the root process's log has its output",
+                 (int)status);
     finish(c, why[0] ? VI_EIO : 0, why);
 }
 
@@ -111,7 +112,8 @@ static void power_off(struct agent_job *j)
 {
     struct hypervisor *h = j->a->hv;
     if (!j->a->options->power_off)
-        agent_answer(j, VI_EREFUSED, "the agent was started with `sleep` off: restart the service");
+        agent_answer(j, VI_EREFUSED,
+                     "the root process was started with `sleep` off: restart the service");
     else if (!h || h->ops->list(h, on_listed, j))
         on_listed(j, VI_EAGAIN, NULL, 0);
 }
@@ -121,7 +123,7 @@ static void arm_card(struct agent_job *j)
     uint8_t mac[6];
     if (!j->a->options->arms_card ||
         !agent_card_find("/sys/class/net", j->q.iface, agent_card_ethtool, mac)) {
-        agent_answer(j, VI_EUNSUPPORTED, "no network card there can listen for Wake-on-LAN");
+        agent_answer(j, VI_EUNSUPPORTED, "no network interface there can listen for Wake-on-LAN");
         return;
     }
     agent_result(j, &link_card, mac, -1);
@@ -137,5 +139,5 @@ void agent_power(struct agent_job *j)
         run(j, j->a->options->power_on);
     else
         agent_answer(j, VI_EREFUSED,
-                     "the agent was started without `power-on`: restart the service");
+                     "the root process was started without `power-on`: restart the service");
 }

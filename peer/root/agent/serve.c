@@ -672,7 +672,8 @@ static void take_request(struct agent *a, const struct link_message *m, int *fd)
     if (err) {
         vi_log(VI_LOG_WARN, "agent", "refused a request of the peer: %s: %s", m->method,
                vi_strerror(err));
-        refuse(a, q.id, err, "the agent doesn't know this request, or its values are out of range");
+        refuse(a, q.id, err,
+               "the root process doesn't know this request, or its values are out of range");
         return;
     }
     struct agent_job *j = calloc(1, sizeof *j);

@@ -71,8 +71,8 @@ void agent_unfinished_load(struct agent *a)
 
     if (codec_decode(&codec, all, b, len)) {
         all->n = 0;
-        vi_log(VI_LOG_WARN, "agent", "%s is ignored: it is damaged, or no agent has written it",
-               path);
+        vi_log(VI_LOG_WARN, "agent",
+               "%s is ignored: it is damaged, or no root process has written it", path);
     }
     for (unsigned i = 0; i < all->n; i++)
         all->guest[i].since = vi_clock_boottime();

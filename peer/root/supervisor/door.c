@@ -151,5 +151,6 @@ int peer_child_connect(const char *run_dir, int *agent_fd, int *word_fd, char *w
         close(*word_fd);
     }
     return vi_fail(VI_EIO, why, cap,
-                   "%s: the agent doesn't answer; is violin-agent.service running?", sa.sun_path);
+                   "%s: the root process doesn't answer; is violin-agent.service running?",
+                   sa.sun_path);
 }

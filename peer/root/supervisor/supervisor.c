@@ -222,7 +222,7 @@ static void on_ping(uv_timer_t *t)
         (void)link_notify(s->control, "ping", NULL, NULL, -1);
         return;
     }
-    vi_log(VI_LOG_ERROR, "supervisor", "the agent hangs, so it is ended and starts again");
+    vi_log(VI_LOG_ERROR, "supervisor", "the root process hangs, so it is ended and starts again");
     end_child(&s->agent);
 }
 
@@ -316,7 +316,8 @@ static void hand_out_configuration(struct supervisor *s)
 static void reload(struct supervisor *s)
 {
     if (s->control && link_notify(s->control, "reload", NULL, NULL, -1))
-        vi_log(VI_LOG_WARN, "supervisor", "can't tell the agent to read the configuration again");
+        vi_log(VI_LOG_WARN, "supervisor",
+               "can't tell the root process to read the configuration again");
     hand_out_configuration(s);
 }
 

@@ -103,10 +103,9 @@ function figuresOf(m, d) {
   };
 }
 
-// A peer whose agent hangs goes on telling what it has seen last.
+// A peer whose root process hangs goes on telling what it has seen last.
 function stalledOf({ news }) {
-  const isStalled = (h) => h.warnings?.some((text) => text.startsWith("the agent doesn't answer"));
-  return new Set(news?.hosts.filter(isStalled).map((h) => h.host));
+  return new Set(news?.hosts.filter((h) => h.stalled).map((h) => h.host));
 }
 
 // Only a host that is `current` has figures: those of a silent one are its last.
@@ -295,7 +294,7 @@ function attention(answer, hosts, guests, lost, moves, over) {
 function unlistedOf({ roster }, stalled) {
   if (!roster) return [{ host: "the domain", why: "could not be asked", all: true }];
   const unasked = roster.unasked ? [{ host: many(roster.unasked, "further host"), why: "can't be asked", all: true }] : [];
-  return [...roster.missing, ...[...stalled].map((host) => ({ host, why: "gets no answer from its agent" })), ...unasked];
+  return [...roster.missing, ...[...stalled].map((host) => ({ host, why: "gets no answer from its root process" })), ...unasked];
 }
 
 // What the page shows, from one answer and the migrations that are remembered.

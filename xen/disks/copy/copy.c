@@ -170,7 +170,7 @@ static int route_writes(struct disk_copy *c, char *why, size_t cap)
                                .barrier = barrier,
                                .arg = c};
     int err;
-    snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+    snprintf(why, cap, "the root process has no memory, thread or descriptor left");
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, c->pair))
         return VI_ENOMEM;
     cfg.fd = c->pair[RELAY_END];
@@ -184,7 +184,7 @@ static int route_writes(struct disk_copy *c, char *why, size_t cap)
     c->routed = true;
     err = (c->from.succeeds ? routes_tap : routes_copy)(&c->routes, nbd_path(c->nbd), why, cap);
     if (!err && !(c->guard = guard_start(c->from.fd, look, c))) {
-        snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+        snprintf(why, cap, "the root process has no memory, thread or descriptor left");
         err = VI_ENOMEM;
     }
     return err;
@@ -395,7 +395,7 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
     if (!err && !c->qemu)
         err = copier_open(c->copier, why, cap);
     if (!err && !(c->sender = sender_start(c->from.fd, DISK_PATIENCE_S(c->from.standby)))) {
-        snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+        snprintf(why, cap, "the root process has no memory, thread or descriptor left");
         err = VI_ENOMEM;
     }
     if (!err && c->qemu && !(err = greet(c, why, cap)))

@@ -111,7 +111,7 @@ static int begin(struct hold **out, const struct routes *r, const char *file, in
 {
     struct hold *h = calloc(1, sizeof *h);
     int err;
-    snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+    snprintf(why, cap, "the root process has no memory, thread or descriptor left");
     if (!h)
         return VI_ENOMEM;
     h->routes = *r;

@@ -207,7 +207,7 @@ static int begin_job(struct qemu_job *j, struct sender *sender, int hashes, char
 {
     j->sender = sender;
 
-    snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+    snprintf(why, cap, "the root process has no memory, thread or descriptor left");
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, j->pair) ||
         !(j->server = qemu_server_start(j->pair[OUR_END], j->from, sender, hashes)))
         return VI_ENOMEM;

@@ -300,7 +300,8 @@ static int recover(void *xs, const struct disk_backend *b)
 
     if (!v.device[0])
         return 0;
-    vi_log(VI_LOG_INFO, "disk", "an earlier agent was giving %s the device %s", v.name, v.device);
+    vi_log(VI_LOG_INFO, "disk", "an earlier root process was giving %s the device %s", v.name,
+           v.device);
     if (connects(&v, v.device) || (has_open(&v, v.device) && !guest_wants_it(&v)))
         (void)publish(&v);
     else

@@ -17,7 +17,8 @@ static void prepare(struct disk_host *h)
     const useconds_t look_again = 50 * VI_MSEC;
 
     if (dm_is_suspending())
-        vi_log(VI_LOG_INFO, "disk", "waiting for a disk that an earlier agent was suspending");
+        vi_log(VI_LOG_INFO, "disk",
+               "waiting for a disk that an earlier root process was suspending");
     for (; dm_is_suspending(); usleep(look_again))
         for (unsigned i = 0; i < disk_store_count(h->store); i++) {
             const struct disk_record *r = disk_store_at(h->store, i);

@@ -27,7 +27,7 @@ int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, cha
         snprintf(why, cap, "this host has no such disk");
     else if (err)
         snprintf(why, cap, "disk %s %s", d->record.name,
-                 err == VI_EIO ? "has no device here; the agent's log says why"
+                 err == VI_EIO ? "has no device here; the root process's log says why"
                  : d->record.kind == DISK_STANDBY
                      ? "is a standby copy here: its guest is on another host"
                  : d->record.kind == DISK_OLD ? "is a stale copy here: its guest has migrated"

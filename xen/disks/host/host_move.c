@@ -48,7 +48,7 @@ int disk_way_copy_and_switch(struct disk_way *w, struct pool_move *m, char *why,
     pthread_t thread;
 
     if (disk_thread(&thread, serve, &s))
-        return vi_fail(VI_ENOMEM, why, cap, "the agent has no thread left");
+        return vi_fail(VI_ENOMEM, why, cap, "the root process has no thread left");
 
     disk_turn_end(h);
     int err = disk_copy_begin(w->copy, -1, why, cap);

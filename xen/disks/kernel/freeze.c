@@ -99,7 +99,7 @@ int freeze_begin(struct freeze *f, char *why, size_t cap)
     f->thawed = 0;
     f->until = any_is_in_use(f) ? vi_clock_boottime() + SNAP_WAIT_MOST_S * VI_SEC : INT64_MAX;
     if (!start_watchdog(f))
-        return vi_fail(VI_ENOMEM, why, cap, "the agent can't start another process");
+        return vi_fail(VI_ENOMEM, why, cap, "the root process can't start another process");
 
     for (unsigned i = 0; i < f->n && !err; i++) {
         err = dm_suspend(name_of(f, i), !f->volumes, why, cap);

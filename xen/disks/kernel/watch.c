@@ -286,7 +286,7 @@ static int start(struct watch *w, const char *device, char *why, size_t cap)
                        "its writes can't be followed, since the kernel refuses BPF: %s",
                        strerror(errno));
 
-    snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+    snprintf(why, cap, "the root process has no memory, thread or descriptor left");
     w->marks = calloc(words_of(w), sizeof *w->marks);
     w->threaded = w->marks && !vi_thread_start(&w->thread, run, w);
     return w->threaded ? 0 : VI_ENOMEM;

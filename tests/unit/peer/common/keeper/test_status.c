@@ -158,7 +158,7 @@ static void test_a_slow_start_says_for_whom_it_waits(void **state)
     keeper_tick(&k, 2 * VI_SEC, VI_SEC);
     assert_string_equal(g->why, "");
     keeper_tick(&k, VI_MIN, VI_SEC);
-    assert_non_null(strstr(g->why, "the agent"));
+    assert_non_null(strstr(g->why, "the root process"));
 
     seen.awaits_memory = true;
     keeper_tick(&k, VI_MIN, VI_SEC);
