@@ -3,9 +3,17 @@
 #ifndef TESTS_UNIT_BREAKAGE_H
 #define TESTS_UNIT_BREAKAGE_H
 
+#include <sodium.h>
 #include <string.h>
 
 #include "tests/unit/unit.h"
+
+/* Replaces libsodium's, so that hash tables have the same key in each run. With a random key, a
+ * changed id now and then hashes like the right one, and is still found. */
+void crypto_shorthash_keygen(unsigned char key[crypto_shorthash_KEYBYTES])
+{
+    memset(key, 0, crypto_shorthash_KEYBYTES);
+}
 
 struct breakage {
     const char *says;
