@@ -41,8 +41,7 @@ static const struct key keys[] = {
     K_TEXT("state-dir", state_dir, "/var/lib/violin",
            "Directory with the peer's keys and its database. It belongs to the peer's user."),
     K_TEXT("agent-dir", agent_dir, "/var/lib/violin-agent",
-           "Directory with the state of the root process. It "
-           "belongs to root."),
+           "Directory with the state of the root process. It belongs to root."),
     K_TEXT("run-dir", run_dir, "/run/violin", "Directory with locks and sockets."),
     K_TEXT("socket", socket, "/run/violin/violin.sock",
            "Control socket of the peer, to which the commands of `violin` connect."),
