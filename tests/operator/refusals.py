@@ -104,7 +104,8 @@ def rightly_falls_short(case):
         return case.guest(lambda guest: guest.origin != "made") or bool(case.others)
     if "is in another domain" in case.command.said:
         return case.is_a("env apply")
-    return outage(case)
+    has_left_its_standby = re.search(UNCONFIRMED, case.command.said) and case.beside("migrate")
+    return outage(case) or has_left_its_standby
 
 
 def is_open(case):
