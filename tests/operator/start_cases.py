@@ -56,3 +56,20 @@ def shares_and_a_limit_that_two_hosts_set_both_count(world):
         shown = call(third.socket, "env.show", {"name": "e"})
         return (shown["shares"], shown["limits"]["bandwidth_mib_s"]) == (7, 9)
     wait_for("both changes count", has_both)
+
+
+@case
+def a_start_that_first_gives_a_run_time_goes_abroad_and_parks_nobody(world):
+    """On each host, since the representative passes its own changes on in another way than those of the others."""
+    equip(world, 4, 4, 4)
+    for host in world.home[0], world.away[0]:
+        must(world, host, "mode --domain auto")
+    for host in world.home:
+        must(world, host, f"env create {host.name} --guests 1 {SMALL} --allow away")
+        must(world, host, f"env stop {host.name}")
+    must(world, world.home[0], f"env create long --guests 3 {SMALL} --vcpus 4 --run-time 10h")
+
+    for host in world.home:
+        clock.sleep(21)
+        must(world, host, f"env start {host.name} --run-time 1h")
+        assert host_of(world, f"{host.name}-1") in world.away

@@ -34,6 +34,7 @@ void envs_migration_came(struct daemon *d, const struct gossip_record *r)
 
     daemon_store_put(d, STORE_RECORD, &r->key, r->bytes, r->len);
     e->migration = m.is;
+    d->envs->hooks->changed(d, e); /* other domains need a `run-time` before they offer a turn */
 }
 
 void envs_migration_load(struct daemon *d, struct env *e)

@@ -376,9 +376,6 @@ void federation_record(struct daemon *d, unsigned kind, const struct vi_id *key)
     if (!gossip_record_get(d->gossip, (uint8_t)kind, key, &r) || r.len > sizeof b)
         return;
 
-    const struct env *e = kind == ENV_RECORD_MIGRATION ? envs_ruled_by(d, &r) : NULL;
-    if (e) /* other domains are asked for a job's turn right after its `run-time` is set */
-        federation_env_changed(d, e);
     memcpy(b, r.bytes, r.len); /* the gossip may free its copy with its next step */
     federation_take(d, kind, b, r.len, r.age);
 }
