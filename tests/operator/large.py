@@ -6,11 +6,12 @@ its way there. A burst has no order that a model could predict, so these are the
 - Every command ends, and no guest runs twice.
 - A guest that wasn't given away stands still for DOWNTIME_MOST at most.
 - After a burst, each guest is there once, unless a command may have removed it or its host is lost.
-- At the end nothing waits, all environments can be removed, and no disk is left.
+- At the end nothing waits, all environments can be removed, and no disk is left that no command has named.
 """
 import collections
 import contextlib
 import random
+import re
 from pathlib import Path
 
 import checks
@@ -30,6 +31,7 @@ TRAVELLERS = 40  # environments of one guest
 BURST = 100  # commands at once
 DOWNTIME_MOST = 45  # seconds; a dead destination is noticed in half of that
 UNDECIDED = "go", "destroying"
+MAY_HAVE_LEFT_DISKS = "disks may be left by a restart or an outage|a stale copy stays"
 
 
 class Site:
@@ -40,6 +42,7 @@ class Site:
         self.nodes = [f"{env}-{n + 1}" for env in self.crowds for n in range(CROWD)]
         self.singles, self.stopped, self.made = [], [], 0
         self.expected = {*self.nodes, *(f"{env}-1" for env in self.travellers)}
+        self.half_removed = set()
         self.suspended = {}  # since when, by host and name
 
     def resize(self, host, cpus):
@@ -106,6 +109,8 @@ class Site:
             self.world.fail("large", f"it doesn't end: {command}")
         if command.ok and kind == "guest create" and (name := command.words.split()[2]) in self.singles:
             self.expected.add(name)
+        if kind == "guest remove" and re.search(MAY_HAVE_LEFT_DISKS, command.said):
+            self.half_removed.add(command.words.split()[2])
 
     def burst(self, mishap):
         commands = [Command(self.dice.choice(self.world.home), self.words()) for _ in range(BURST)]
@@ -218,6 +223,10 @@ class Site:
                             for guest in call(host.socket, "guests", {"off": 1}) if "single" in guest["name"]}):
             self.insist(f"guest stop {name} --force")
             self.insist(f"guest remove {name} --disks --yes")
+        for host in self.world.home:
+            for disk in call(host.socket, "disk.list", {})["disks"]:
+                if disk["name"].removesuffix("-xvda") in self.half_removed:
+                    self.insist(f"--host {host.name} disk remove {disk['id']} --force")
         for env in "lan", *self.crowds, *self.travellers:
             self.insist(f"env remove {env} --force")
         self.demand_none("left over", lambda: list(self.leftovers()))

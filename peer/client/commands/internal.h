@@ -55,9 +55,12 @@ extern const struct cli_option cli_migrate_options[];
 int cli_migrate(struct cli_client *c, struct args *a);
 
 /* guest/change.c */
-extern const struct cli_option cli_guest_set_options[], cli_guest_remove_options[];
+extern const struct cli_option cli_guest_set_options[];
 int cli_guest_set(struct cli_client *c, struct args *a);
 int cli_guest_eject(struct cli_client *c, struct args *a);
+
+/* guest/remove.c */
+extern const struct cli_option cli_guest_remove_options[];
 int cli_guest_remove(struct cli_client *c, struct args *a);
 
 /* guest/show.c: a command that only shows may take a bare name for a visitor's, if the answer of

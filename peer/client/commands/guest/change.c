@@ -1,4 +1,4 @@
-/* `violin guest set`, `violin guest eject` and `violin guest remove`. */
+/* `violin guest set` and `violin guest eject`. */
 #include <stdio.h>
 #include <string.h>
 
@@ -156,69 +156,3 @@ int cli_guest_eject(struct cli_client *c, struct args *a)
                cli_is_true(&r, "ejected") ? "its disc is ejected" : "it has no disc");
     return CLI_OK;
 }
-
-/* ---- remove ---- */
-
-struct removal {
-    char uuid[48];
-    char gone[1200], left[1200]; /* the names of its disks */
-};
-
-static void read_removal(const struct args *a, const msgpack_object *r, struct removal *out)
-{
-    *out = (struct removal){.uuid = ""};
-    (void)cli_get_text(r, "uuid", out->uuid, sizeof out->uuid);
-    for (const msgpack_object *k = NULL; cli_each(cli_get(r, "disks"), &k);) {
-        bool goes = cli_is_true(k, "made_with") || (a->disks && !cli_is_true(k, "stays"));
-        vi_text_item(goes ? out->gone : out->left, sizeof out->gone, ", ", "%s%s",
-                     cli_text(k, "name"), cli_get(k, "snapshots") ? " with its snapshots" : "");
-    }
-}
-
-static int look_up_removal(struct cli_client *c, const struct args *a, void *removal,
-                           char loss[CLI_LOSS_MAX])
-{
-    struct removal *what = removal;
-    msgpack_object r;
-    int err = cli_call(c, "guest.remove",
-                       CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("check", 1)), &r);
-    if (err)
-        return err;
-
-    read_removal(a, &r, what);
-    if (what->gone[0])
-        snprintf(loss, CLI_LOSS_MAX, "this removes %s and all data of %s", a->arg[0], what->gone);
-    else
-        snprintf(loss, CLI_LOSS_MAX, "this deletes the configuration of %s, but no disk",
-                 a->arg[0]);
-    return CLI_OK;
-}
-
-int cli_guest_remove(struct cli_client *c, struct args *a)
-{
-    struct removal what;
-    msgpack_object r;
-    int err = cli_confirm_stakes(c, a, look_up_removal, &what);
-    if (err)
-        return err;
-
-    c->with_disks = a->disks;
-    if ((err = cli_begin(c, "guest.remove", CLI_PARAM("guest", what.uuid), &r)))
-        return err;
-    if (a->json)
-        cli_json(&r, true);
-    cli_print_doubts(&r);
-    err = cli_ended(c, cli_await(c, NULL, NULL, &r));
-
-    if (!err && !a->json)
-        printf("%s is removed%s%s\n", a->arg[0], what.gone[0] ? ", with " : "", what.gone);
-    if (!err && !a->json && what.left[0])
-        printf("These disks stay until `violin disk remove` on its host: %s\n", what.left);
-    return err;
-}
-
-const struct cli_option cli_guest_remove_options[] = {
-    CLI_FLAG("disks", 0, disks,
-             "Remove its other writable disks, too. An adopted volume or file keeps its contents."),
-    CLI_FLAG("yes", 'y', yes, "Confirm that its configuration and the data of its disks are lost."),
-    {0}};
