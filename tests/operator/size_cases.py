@@ -6,7 +6,7 @@ from pathlib import Path
 from burst_cases import equip, notes_on, running_on
 from command import Command
 from mishaps import lose_power
-from scripts import SMALL, await_log, case, create_on, ended, host_of, hosts_of, must
+from scripts import SMALL, await_log, case, create_on, ended, fail_with, host_of, hosts_of, must
 from stage import call, clock, wait_for
 from world import await_start
 
@@ -144,3 +144,27 @@ def a_dead_host_with_many_environments_blocks_no_other(world):
     clock.sleep(15)
     must(world, host, "env start e0")
     must(world, host, "env snapshot other s")
+
+
+@case
+def a_guest_is_removed_with_the_stale_copies_of_its_disks(world):
+    clerk = world.home[0]
+    must(world, clerk, "env create lan")
+    must(world, clerk, f"guest create g --env lan {SMALL}")
+    for host in [host for host in world.home if host is not host_of(world, "g")]:
+        must(world, clerk, f"migrate g {host.name}")
+
+    must(world, clerk, "guest stop g --force")
+    must(world, clerk, "guest remove g --disks --yes")
+    assert not any(call(host.socket, "disk.list", {})["disks"] for host in world.home)
+
+
+@case
+def a_migration_ends_although_its_destination_is_never_revoked(world):
+    clerk, source, destination = world.home
+    create_on(world, source)
+    world.lab.set_network(delay_ms=100)
+    migration = Command(clerk, f"migrate e-1 {destination.name}")
+    await_log(world, f"e-1 to {destination.name}: go")
+    world.lab.cut_power(destination)
+    fail_with(ended(world, migration), f"{destination.name} has been given the guest, and doesn't answer")

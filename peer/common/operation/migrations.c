@@ -17,6 +17,7 @@
 #define NEWS_MAX     (15 * VI_SEC) /* until another domain knows that an environment may come */
 #define TAKEOVER_MAX (15 * VI_SEC) /* until a representative that answers knows of a move */
 #define NO_LEAD_MAX  VI_MIN        /* until another representative has taken a move over */
+#define ABSENT_MAX_S 180           /* in which a destination may boot, and say what it has done */
 
 bool op_handover_has_ended(struct vi_reader h)
 {
@@ -80,6 +81,13 @@ static void count_copied(struct operation *o, struct vi_reader h)
               vi_field_number(h, "disk_mib") + vi_field_number(h, "memory_mib"));
 }
 
+/* The source itself waits on, until that host or a person says where the guest runs. */
+static bool has_lost_destination(struct vi_reader h)
+{
+    return vi_field_flag(h, "other_host_absent") && vi_field_is(h, "state", "go") &&
+           vi_field_number(h, "since_s") > ABSENT_MAX_S;
+}
+
 static void on_source(struct operation *o, const struct operation_answer *a)
 {
     vi_time age = a->now - o->began;
@@ -89,7 +97,12 @@ static void on_source(struct operation *o, const struct operation_answer *a)
 
     o->cancelled |= vi_field_flag(a->is, "cancelled");
     count_copied(o, a->is);
-    if (!op_handover_has_ended(a->is)) {
+    if (has_lost_destination(a->is)) {
+        op_fail(o, VI_ESTATE,
+                "the migration is undecided (see `violin handover list`): %s has been given the "
+                "guest, and doesn't answer",
+                op_text(a->is, "to"));
+    } else if (!op_handover_has_ended(a->is)) {
         op_again(o, vi_rest(age / LOOK_PART, 1, LOOK_MIN, LOOK_MAX));
     } else if (vi_field_flag(a->is, "again") && may_offer_again && !o->cancelled &&
                age < IMAGES_MAX) {

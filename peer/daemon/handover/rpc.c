@@ -166,6 +166,7 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
     put_number(w, "memory_mib", (double)v->guest->kb / 1024);
     put_bool(w, "undecided", v->undecided);
     put_flag(w, "witnesses_decide", v->undecided && has_witnesses(d, v));
+    put_flag(w, "other_host_absent", !v->over && handover_peer_is_absent(d, v));
     if (v->guest->off)
         put_bool(w, "off", true);
     if (bytes)
