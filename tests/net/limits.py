@@ -36,6 +36,7 @@ LIMITS = [
     ("HELD_HOST_BYTES >> 20", "memory_is_bounded_for_each_and_for_all", HELD),
     ("SWITCH_LOCAL_MACS", "limit_of_interfaces_in_an_environment"),
     ("KEEPER_MADE", "limit_of_guests"),
+    ("PROVISION_HERE", "limit_of_guests_that_are_being_made"),
     ("DISKS_MAX", "limit_of_disks"),
     ("SNAPS_MAX", "limit_of_a_hosts_snapshots"),
     ("SNAP_PARTS", "limit_of_a_hosts_snapshots"),

@@ -362,16 +362,32 @@ def limit_of_backups(world):
 
 # ---- a host's guests and commands
 
+def leave_only_the_first_host(world):
+    equip(world, 512, 2, 2)
+    for other in world.home[1:]:
+        must(world, other, f"drain {other.name}")
+    clock.sleep(15)
+
+
+@case
+def limit_of_guests_that_are_being_made(world):
+    host = world.home[0]
+    most, each = limit("a host", "guests that are being made"), limit("an environment", "guests that Violin makes")
+    leave_only_the_first_host(world)
+    sizes = [each] * (most // each) + [1]
+    play_at_once(world, most, [Command(host, f"env create e{n} --guests {size} {DISKLESS}")
+                               for n, size in enumerate(sizes)])
+    assert len(running_on(host)) == most + 1
+
+
 @case
 def limit_of_guests(world):
     """Violin has made all of them, and both limits are the same."""
     host, *others = world.home
     most, each = limit("a host", "guests that Violin has made"), limit("an environment", "guests that Violin makes")
-    equip(world, 512, 2, 2)
-    for other in others:
-        must(world, other, f"drain {other.name}")
-    clock.sleep(15)
-    all_succeed(world, [Command(host, f"env create e{n} --guests {each} {DISKLESS}") for n in range(most // each)])
+    leave_only_the_first_host(world)
+    for n in range(most // each):
+        must(world, host, f"env create e{n} --guests {each} {DISKLESS}")
     assert len(running_on(host)) == most
     is_refused(world, Command(host, f"env create more --guests 1 {DISKLESS}"), most)
 
@@ -487,10 +503,13 @@ def limit_of_restore_points(world):
     must(world, host, f"env create e --guests {each} {SMALL}")
     play_with(world, limit("a receiver", "restore points of one guest"), lambda n: f"env replicate e --keep {n}")
 
-    while points_on(host, "e-1") < most // each:
+    def points():
+        return sum(points_on(host, guest) for guest in names_of("e", each))
+
+    while points() + each <= most:
         must(world, host, "env replicate e --now")
     is_refused(world, Command(host, "env replicate e --now"), most)
-    assert sum(points_on(host, guest) for guest in names_of("e", each)) == most
+    assert points() == most
 
 
 # ---- other domains

@@ -118,7 +118,8 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
     int err;
     /* An existing disk needs no new slot, and must not be removed to make room for itself. */
     if (!there && s->n >= DISKS_MAX && !storage_drop_spare(s, NULL))
-        return store_said(why, cap, VI_EFULL, r, "this host can't have more disks");
+        return vi_fail(VI_EFULL, why, cap, "disk %s: a host has at most %d disks", r->name,
+                       DISKS_MAX);
     if (there && there->kind != DISK_TRUE && r->kind == DISK_TRUE &&
         !store_apply_caching(s, r, true))
         return store_said(why, cap, VI_EIO, r, "its file can't be made to write through");
