@@ -102,18 +102,23 @@ static enum hold hold_of(const struct roster_row *row)
     return HOLD_SETTLED;
 }
 
-/* Both hosts list a guest that migrates, and they don't answer at the same instant. After a
- * failover, the former host lists its fenced copy until it has heard of that. */
+/* After a failover, the former host lists its fenced copy until it has heard of that. And a standby
+ * expects a failover until it has heard that the guest's host is back. */
+static bool is_outdated_by(const struct roster_entry *row, const struct roster_entry *other)
+{
+    if (row->reason == REASON_NO_QUORUM)
+        return other->status == STATUS_RUNNING;
+    return row->reason == REASON_FAILOVER && other->reason != REASON_FAILOVER &&
+           other->reason != REASON_NO_QUORUM;
+}
+
+/* Both hosts list a guest that migrates, and they don't answer at the same instant. */
 static bool counts(const struct roster *r, const struct roster_row *row)
 {
-    for (const struct roster_row *other = r->row; other < r->row + r->n_rows; other++) {
-        bool has_taken_over =
-            row->is.reason == REASON_NO_QUORUM && other->is.status == STATUS_RUNNING;
-
+    for (const struct roster_row *other = r->row; other < r->row + r->n_rows; other++)
         if (vi_id_equal(&other->is.id, &row->is.id) &&
-            (hold_of(other) > hold_of(row) || has_taken_over))
+            (hold_of(other) > hold_of(row) || is_outdated_by(&row->is, &other->is)))
             return false;
-    }
     return r->n_rows == 1 || strcmp(row->is.state, ROSTER_ARRIVING) != 0;
 }
 
