@@ -1,4 +1,5 @@
 """Commands for a whole environment."""
+import re
 from pathlib import Path
 
 from action import Action
@@ -7,8 +8,8 @@ from model import AWAY, DOMAINS, HOME, Bytes, Disk, Guest, require
 from observe import rule_key
 from stage import call
 
-DEFAULTS = {"protect": "no", "chosen": False, "priority": 50, "limit": 0, "min-memory": 0, "max-pause": 0,
-            "allowed": False}
+DEFAULTS = {"protect": "no", "chosen": False, "priority": 50, "shares": 100, "limit": 0, "min-memory": 0,
+            "max-pause": 0, "allowed": False}
 SIZES = 1, 2, 3
 SSH_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43
 
@@ -110,10 +111,16 @@ class Start(Action):
 
     def choose(self, state):
         self.mostly(state.made())
-        return f"{self.kind} {self.env}"
+        numbers = [node[1] for name in state.made() if (node := re.fullmatch(rf"{self.env}-(\d+)", name))]
+        numbers = self.dice.sample(numbers, self.dice.randint(0, len(numbers)) if self.dice.random() < 0.5 else 0)
+        self.listed = [f"{self.env}-{number}" for number in numbers]
+        return f"{self.kind} {self.env}" + (f" {self.env}-[{','.join(numbers)}]" if numbers else "")
+
+    def nodes(self, state):
+        return [name for name in state.made() if name in self.listed or not self.listed]
 
     def apply(self, state):
-        for name in state.made():
+        for name in self.nodes(state):
             state.change_guest(name, runs=True)
 
 
@@ -121,7 +128,7 @@ class Stop(Start):
     kind, job = "env stop", "guest.stop"
 
     def apply(self, state):
-        for name in state.made():
+        for name in self.nodes(state):
             state.stop(name)
 
 
@@ -192,6 +199,13 @@ class Setting(Action):
 
 class Priority(Setting):
     kind, key, values = "env priority", "priority", range(101)
+
+
+class Shares(Setting):
+    kind, key, values, arguments = "env priority --shares", "shares", range(50, 200), "--shares {}"
+
+    def choose(self, state):
+        return super().choose(state).replace(" --shares", "", 1)
 
 
 class Limit(Setting):

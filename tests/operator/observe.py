@@ -105,6 +105,7 @@ def settings_on(host, env):
     return {"protect": shown["protect"], "priority": shown["priority"], "limit": shown["limits"]["bandwidth_mib_s"],
             "min-memory": shown.get("min_mib", 0), "max-pause": shown.get("max_pause_s", 0),
             "chosen": "protect_only" in shown or "protect_without" in shown,
+            "shares": shown["shares"],
             "owner": shown.get("grant", {}).get("owner"), **{rule_key(rule): True for rule in shown["rules"]}}
 
 

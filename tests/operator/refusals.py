@@ -521,6 +521,12 @@ def it_has_no_made_guest(case):
     return case.state(lambda state: all(state.guests[name].optional for name in state.made()))
 
 
+@explains("has no node ")
+def a_listed_node_is_gone(case):
+    return case.state(lambda state: any(name not in state.made() or state.guests[name].optional
+                                        for name in case.action.listed))
+
+
 @explains("no guest .* is known: use its UUID")
 def a_rule_names_a_guest_that_is_not_at_home(case):
     return case.state(lambda state: any(name not in state.guests or state.guests[name].may_be_abroad
