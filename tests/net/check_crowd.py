@@ -52,7 +52,7 @@ def sees_the_last():
     last.violin("join", "--host", last.name, first.json("invite")["token"])
     last.start()
     wait_for("the plan knows the last host", lambda: first.violin("plan", "--without", last.name), 60)
-    assert first.json("plan")["unasked"] > 0
+    assert first.json("plan", "--without", last.name)["unasked"] > 0
 
 
 @test
