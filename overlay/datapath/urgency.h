@@ -11,7 +11,7 @@
 #define URGENCY_LOOK  (10 * VI_MSEC)
 #define URGENCY_RESTS (200 * VI_MSEC)
 #define URGENCY_ASKS  (5 * VI_SEC) /* again, if the priority hasn't been given */
-#define URGENCY_SHARE 0.5          /* of the CPUs, for all threads together */
+#define URGENCY_SHARE 0.8          /* of the CPUs, for all threads together */
 
 struct urgency {
     double share; /* of a CPU that this thread may use with that priority; the owner sets it */
