@@ -759,27 +759,6 @@ const struct hv_description *provision_next_description(const struct daemon *d, 
     return provision_guest_next(d->provision->core, pos, &v) ? &v.description : NULL;
 }
 
-struct guest_disks provision_made_with(const struct hv_description *guest,
-                                       const struct handover_disk *disks, unsigned n)
-{
-    struct guest_disks own = {.sectors = {0}};
-    struct vi_id id;
-    for (unsigned p = 0; p < GUEST_DISKS; p++) {
-        guest_disk_id(&guest->uuid, p, &id);
-        for (unsigned i = 0; i < n; i++)
-            if (vi_id_equal(&disks[i].id, &id) && !guest_was_detached(guest->options, p))
-                own.sectors[p] = disks[i].sectors;
-    }
-    return own;
-}
-
-void provision_copies_left(struct daemon *d, const struct hv_description *guest,
-                           const struct handover_disk *disks, unsigned n)
-{
-    struct guest_disks own = provision_made_with(guest, disks, n);
-    provision_disk_left(d, &guest->vifs[0].environment, &guest->uuid, &own);
-}
-
 const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job)
 {
     for (unsigned i = 0; i < PROVISION_CLOSINGS; i++)
