@@ -3,6 +3,7 @@
 #ifndef PEER_BASE_FIELDS_H
 #define PEER_BASE_FIELDS_H
 
+#include "peer/base/index/rows.h"
 #include "peer/base/wire.h"
 
 /* A reader at the field's value, or a failed one. */
@@ -62,8 +63,7 @@ void put_array(struct vi_writer *w, const char *key);
 /* n values follow, and nothing is closed. */
 void put_array_of(struct vi_writer *w, const char *key, uint32_t n);
 /* The first n texts of an array such as `char name[8][64]`. */
-#define put_texts(w, key, texts, n)                                                                \
-    put_text_rows(w, key, (const char *)(texts), sizeof(texts)[0], n)
+#define put_texts(w, key, texts, n) put_text_rows(w, key, TEXT_ROWS(texts), n)
 void put_text_rows(struct vi_writer *w, const char *key, const char *first, size_t row, uint32_t n);
 
 /* Appends whole values that are encoded already. */

@@ -4,6 +4,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/id.h"
+#include "peer/base/index/rows.h"
 
 /* These return the first place that has it, or -1. */
 int vi_id_place(const struct vi_id *all, size_t n, const struct vi_id *id);
@@ -13,7 +14,7 @@ int vi_word_place(const char *const *words, size_t n, const char *word);
 /* For a whole array of pointers, such as a constant table. */
 #define vi_word_among(words, word) (vi_word_place(words, ARRAY_SIZE(words), word) >= 0)
 /* For the first n texts of an array such as `char name[8][64]`. */
-#define vi_row_among(rows, n, word) vi_rows_have((const char *)(rows), sizeof(rows)[0], n, word)
+#define vi_row_among(rows, n, word) vi_rows_have(TEXT_ROWS(rows), n, word)
 bool vi_rows_have(const char *first, size_t row, size_t n, const char *word);
 
 /* Appends the id. False: the list has it already, or has `most` ids. */

@@ -130,7 +130,9 @@ static void write_json(const struct findings *found)
                                 P_BOOL("critical", f->critical)));
     put_texts(&w, "unchecked", found->unchecked, found->n_unchecked);
     if (found->n_notes)
-        put_texts(&w, "notes", found->note, found->n_notes);
+        put_array_of(&w, "notes", found->n_notes);
+    for (unsigned i = 0; i < found->n_notes; i++)
+        vi_write_str(&w, found->note[i]);
     vi_close(&w);
 
     cli_json_written(stdout, &w);
