@@ -129,6 +129,18 @@ static void load_former(struct provision *m, struct keeper *k, enum store_kind k
     load_guest(m, k, &key, row, (size_t)len);
 }
 
+/* Decodes a question, an answer or a record. */
+static int provision_wire_check(const uint8_t *data, size_t len)
+{
+    static struct provision_job j;
+    struct provision_question q;
+    struct provision_answer a;
+    if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len) ||
+        !provision_spec_decode(&j.spec, data, len))
+        return 0;
+    return provision_job_decode(&j, data, len);
+}
+
 /* Pieces with their length before them, each to what its first byte says. */
 static void feed(struct provision *m, struct keeper *k, const uint8_t *data, size_t size)
 {
@@ -175,18 +187,6 @@ static void feed(struct provision *m, struct keeper *k, const uint8_t *data, siz
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-/* Decodes a question, an answer or a record. */
-static int provision_wire_check(const uint8_t *data, size_t len)
-{
-    static struct provision_job j;
-    struct provision_question q;
-    struct provision_answer a;
-    if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len) ||
-        !provision_spec_decode(&j.spec, data, len))
-        return 0;
-    return provision_job_decode(&j, data, len);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct vi_id self = {.b = {1}};
