@@ -66,6 +66,7 @@ void envmove_config_init(struct envmove_config *c)
     c->horizon = 10 * VI_MIN;
     c->range_high = 0.75;
     c->bandwidth_kbps = 100000;
+    c->stream_kbps = 100 * 1024; /* four times what a busy CPU is taken to change */
     c->pause_s = 0.3;
     c->needed = 3;
     c->short_stale = 30 * VI_SEC;
@@ -282,7 +283,7 @@ static bool good(const struct envmove_config *c)
 {
     return c->range_high > 0 && c->range_high < 1 && c->per_host > 0 && c->links > 0 &&
            c->arrivals > 0 && c->bandwidth_kbps > 0 && c->needed > 0 && c->horizon > 0 &&
-           c->cooldown >= 0;
+           c->cooldown >= 0 && c->stream_kbps > 0;
 }
 
 struct envmoves *envmoves_new(const struct envmove_config *cfg, struct vi_rng *rng, vi_time now)

@@ -209,6 +209,7 @@ struct envmove_config {
     vi_time horizon;       /* how long a shortage is expected to last at least: 10 min */
     double range_high;     /* greatest wanted utilisation of a guest: 0.75 */
     double bandwidth_kbps; /* KiB/s of a link to another domain that isn't known: 100 000 */
+    double stream_kbps;    /* KiB/s of a link for each busy guest that crosses it: 102 400 */
     double pause_s;        /* expected pause of each guest in seconds: 0.3 */
     /* How many reports that one host is short lead to an action: 3. Reports older than short_stale
      * don't count. */

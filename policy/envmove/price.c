@@ -7,8 +7,6 @@
 
 #define UPKEEP_PCT 5.0  /* what the migration of an idle guest is worth */
 #define TALKS      64.0 /* KiB/s of each guest from which traffic counts */
-/* Four times what a busy CPU is taken to change. One stream can fill a link that has no more. */
-#define STREAM_KB_S (100.0 * 1024)
 
 double envmove_yielding_pct(const struct envmove_seen *h)
 {
@@ -51,7 +49,9 @@ double envmove_best_link(const struct envmove_hooks *h, const struct vi_id *env,
 
 unsigned envmove_at_once(const struct envmove_config *cfg, double kb_s, bool computes)
 {
-    return computes ? (unsigned)fmin(fmax(floor(kb_s / STREAM_KB_S), 1), cfg->links) : cfg->links;
+    double streams = fmax(floor(kb_s / cfg->stream_kbps), 1);
+
+    return computes ? (unsigned)fmin(streams, cfg->links) : cfg->links;
 }
 
 /* Each guest works at half speed while it is copied, and not at all in its pause. Guests that

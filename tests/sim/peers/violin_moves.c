@@ -245,6 +245,8 @@ void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
     c->range_high = h->v->pw->s->range_high;
     if (h->v->pw->s->without_waits)
         c->cooldown = 0;
+    if (h->v->cfg.stall) /* in that model, migrations don't share the link */
+        c->stream_kbps = 1;
     c->hooks = (struct envmove_hooks){.arg = sim,
                                       .kin = kin,
                                       .representative = representative,
