@@ -248,6 +248,7 @@ def a_peer_restarts_while_it_retries_a_call(world):
     clock.sleep(LEASE)
 
     clerk = world.home[2]
+    world.lab.set_network(delay_ms=100)  # the call then outruns the news that the clerk takes part
     command = Command(clerk, "env move e home")
     await_log(world, "can't leave away yet")
     clock.sleep(0.1)
