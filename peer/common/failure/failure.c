@@ -16,7 +16,8 @@ static const char *const reason_names[] = {[VI_BY_CODE] = "",
                                            [VI_HOST_SILENT] = "host_silent",
                                            [VI_IN_DOUBT] = "in_doubt",
                                            [VI_NONE_ABROAD] = "none_abroad",
-                                           [VI_RESTORE_LOST] = "restore_lost"};
+                                           [VI_RESTORE_LOST] = "restore_lost",
+                                           [VI_BUSY] = "busy"};
 
 const char *vi_reason_name(enum vi_reason reason)
 {

@@ -19,7 +19,8 @@ enum vi_reason {
     VI_HOST_SILENT,
     VI_IN_DOUBT,
     VI_NONE_ABROAD,
-    VI_RESTORE_LOST
+    VI_RESTORE_LOST,
+    VI_BUSY
 };
 
 struct vi_failure {

@@ -176,6 +176,11 @@ static void fail_with(struct operation *o, const struct operation_answer *a)
 
 void op_on_ordered(struct operation *o, const struct operation_answer *a)
 {
+    if (a->reason == VI_BUSY && a->now - o->began < BUSY_MAX) {
+        op_again(o, OP_SOON);
+        return;
+    }
+
     o->in_doubt = false;
     o->milestones++;
     if (a->err)

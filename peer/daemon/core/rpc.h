@@ -89,8 +89,8 @@ void rpc_error_for(struct rpc_call *call, enum vi_reason reason, int code, const
     __attribute__((format(printf, 4, 5)));
 /* The same with what an rpc_done has got. */
 void rpc_pass_error(struct rpc_call *call, int code, const void *bytes, size_t len);
-/* For a call that has done nothing, since too many of its kind are under way. A client's call is
- * repeated for a while. Otherwise, and afterwards, it fails with VI_EFULL. */
+/* For a call that has done nothing, since too many of its kind are under way. A client's call and
+ * an operation's order are repeated for a while. Afterwards, it fails with VI_EFULL. */
 void rpc_busy(struct rpc_call *call);
 
 /* Sends a result that is encoded already. */

@@ -132,7 +132,7 @@ static void fail(struct rpc_call *call, const struct vi_failure *f)
 
     if (call->done)
         call->done(call->done_arg, code < 0 ? code : VI_EIO, packed, vi_failure_pack(f, packed));
-    if (call->client && rpc_retries_later(call, code))
+    if (call->client && rpc_retries_later(call, f))
         code = VI_EAGAIN; /* the audit log limits such repetitions */
     else if (call->client && !rpc_is_followed(call, f))
         rpc_send_error(call->client, call->id, f);

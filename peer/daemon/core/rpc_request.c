@@ -94,11 +94,16 @@ static void queue_retry(struct rpc_request *q)
         uv_timer_start(&r->retry_timer, on_retry, RETRY_EVERY_MS, 0);
 }
 
-bool rpc_retries_later(struct rpc_call *call, int code)
+bool rpc_retries_later(struct rpc_call *call, const struct vi_failure *f)
 {
     struct rpc_request *q = call->request;
+    bool may_pass = f->code == VI_EAGAIN || f->reason == VI_BUSY;
 
-    if (!q || (code != VI_EAGAIN && !q->busy) || vi_clock_boottime() >= q->course.retry_until)
+    if (!q || !may_pass)
+        return false;
+    if (f->reason == VI_BUSY && !q->course.retry_until)
+        q->course.retry_until = vi_clock_boottime() + BUSY_FOR;
+    if (vi_clock_boottime() >= q->course.retry_until)
         return false;
 
     q->course.has_waited = true;
@@ -110,12 +115,8 @@ bool rpc_retries_later(struct rpc_call *call, int code)
 
 void rpc_busy(struct rpc_call *call)
 {
-    if (call->request) {
-        call->request->busy = true;
-        if (!call->request->course.retry_until)
-            call->request->course.retry_until = vi_clock_boottime() + BUSY_FOR;
-    }
-    rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
+    rpc_error_for(call, VI_BUSY, VI_EFULL,
+                  "too many such questions are under way; try again in a moment");
 }
 
 /* ---- following ---- */

@@ -34,7 +34,6 @@ struct rpc_request {
     struct client *client; /* NULL: it has gone */
     const char *method;
     uint32_t id;
-    bool busy;
     struct rpc_course course;
     struct rpc_route tried;    /* by its latest call, */
     struct vi_failure failure; /* which has ended so */

@@ -80,7 +80,7 @@ void rpc_keep_request(struct rpc_call *call, const char *method, struct vi_reade
                       const struct rpc_course *course);
 /* These two are for a call that has failed, and still has its client. True: the client hears
  * nothing yet. */
-bool rpc_retries_later(struct rpc_call *call, int code);
+bool rpc_retries_later(struct rpc_call *call, const struct vi_failure *f);
 bool rpc_is_followed(struct rpc_call *call, const struct vi_failure *f);
 /* The notification `follow`. */
 void rpc_take_subject(struct client *c, struct vi_reader params);

@@ -409,7 +409,7 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
     read_limit(call, "until", &g->is.until);
     read_rights(g);
     if (!remote_ask_roster(d, &(struct roster_question){.env = g->env}, on_roster, g))
-        rpc_error(call, VI_EAGAIN, "too many questions are under way: try again in a moment");
+        rpc_busy(call);
 }
 
 void owners_do_env_ungrant(struct daemon *d, struct rpc_call *call)

@@ -191,6 +191,6 @@ void remote_do_env_move(struct daemon *d, struct rpc_call *call)
     } else if ((c = rpc_state(call, sizeof *c))) {
         *c = (struct recall){.d = d, .call = call};
         if (!remote_ask_abroad(d, e, on_roster, c))
-            rpc_error(call, VI_EAGAIN, "too many questions are under way: try again in a moment");
+            rpc_busy(call);
     }
 }

@@ -509,7 +509,7 @@ static void begin(struct daemon *d, struct rpc_call *call, enum verb verb, bool 
     } else if (!remote_ask_roster(d,
                                   &(struct roster_question){.env = e->def.id, .remembered = true},
                                   on_roster, o)) {
-        rpc_error(call, VI_EAGAIN, "too many questions are under way; try again in a moment");
+        rpc_busy(call);
     }
 }
 
