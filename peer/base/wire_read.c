@@ -8,6 +8,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/bytes.h"
 #include "peer/base/err.h"
 
@@ -20,141 +21,81 @@ struct head {
     size_t body_bytes; /* bytes of a str, bin or ext; otherwise 0 */
 };
 
-static int64_t sign_extend(uint64_t v, unsigned bytes)
+/* The forms whose first byte is 0xc0 or more, and how many bytes their value or length has. */
+#define FIRST_FORM   0xc0
+#define FIRST_FIXEXT 0xd4 /* its length is 1, and the next ones double that */
+/* clang-format off */
+static const struct form {
+    uint8_t type, bytes;
+} forms[] = {
+    {VI_WIRE_NIL, 0},    {VI_WIRE_BAD, 0},    {VI_WIRE_BOOL, 0}, {VI_WIRE_BOOL, 0},
+    {VI_WIRE_BIN, 1},    {VI_WIRE_BIN, 2},    {VI_WIRE_BIN, 4},
+    {VI_WIRE_EXT, 1},    {VI_WIRE_EXT, 2},    {VI_WIRE_EXT, 4},
+    {VI_WIRE_DOUBLE, 4}, {VI_WIRE_DOUBLE, 8},
+    {VI_WIRE_UINT, 1},   {VI_WIRE_UINT, 2},   {VI_WIRE_UINT, 4}, {VI_WIRE_UINT, 8},
+    {VI_WIRE_INT, 1},    {VI_WIRE_INT, 2},    {VI_WIRE_INT, 4},  {VI_WIRE_INT, 8},
+    {VI_WIRE_EXT, 0},    {VI_WIRE_EXT, 0},    {VI_WIRE_EXT, 0},  {VI_WIRE_EXT, 0}, {VI_WIRE_EXT, 0},
+    {VI_WIRE_STR, 1},    {VI_WIRE_STR, 2},    {VI_WIRE_STR, 4},
+    {VI_WIRE_ARRAY, 2},  {VI_WIRE_ARRAY, 4},  {VI_WIRE_MAP, 2},  {VI_WIRE_MAP, 4}};
+/* clang-format on */
+
+/* The first byte is the whole head. */
+static void short_head(uint8_t c, struct head *h)
 {
-    switch (bytes) {
-    case 1: return (int8_t)v;
-    case 2: return (int16_t)v;
-    case 4: return (int32_t)v;
-    default: return (int64_t)v;
-    }
+    if (c < 0x80)
+        *h = (struct head){VI_WIRE_UINT, .n = c, .head_bytes = 1};
+    else if (c < 0xa0)
+        *h = (struct head){c < 0x90 ? VI_WIRE_MAP : VI_WIRE_ARRAY, .n = c & 15U, .head_bytes = 1};
+    else if (c < FIRST_FORM)
+        *h = (struct head){VI_WIRE_STR, .n = c & 31U, .head_bytes = 1, .body_bytes = c & 31U};
+    else
+        *h = (struct head){VI_WIRE_INT, .i = (int8_t)c, .head_bytes = 1};
 }
 
-static int body(struct head *h, enum vi_wire_type t, size_t head_bytes, uint64_t len)
+static int long_head(const uint8_t *p, size_t len, struct head *h)
 {
-    h->type = t;
-    h->head_bytes = head_bytes;
-    h->n = len;
-    h->body_bytes = (size_t)len;
-    return 0;
-}
+    const struct form f = forms[*p - FIRST_FORM];
 
-static int container(struct head *h, enum vi_wire_type t, size_t head_bytes, uint64_t n)
-{
-    h->type = t;
-    h->head_bytes = head_bytes;
-    h->n = n;
-    return 0;
-}
+    *h = (struct head){f.type, .head_bytes = 1U + f.bytes + (f.type == VI_WIRE_EXT)};
+    if (f.type == VI_WIRE_BAD)
+        return VI_EPROTO;
+    if (h->head_bytes > len)
+        return VI_EAGAIN;
 
-static int number(struct head *h, uint8_t c, const uint8_t *p)
-{
-    static const unsigned bytes_of[4] = {1, 2, 4, 8};
-    unsigned n;
-    if (c == 0xca || c == 0xcb) {
-        n = c == 0xca ? 4 : 8;
-        h->type = VI_WIRE_DOUBLE;
-        if (n == 4) {
-            uint32_t raw = (uint32_t)get_be(p, 4);
-            float f;
-            memcpy(&f, &raw, sizeof f);
-            h->d = (double)f;
-        } else {
-            uint64_t raw = get_be(p, 8);
-            memcpy(&h->d, &raw, sizeof h->d);
-        }
-    } else if (c <= 0xcf) {
-        n = bytes_of[c - 0xcc];
-        h->type = VI_WIRE_UINT;
-        h->n = get_be(p, n);
-    } else {
-        n = bytes_of[c - 0xd0];
-        h->i = sign_extend(get_be(p, n), n);
+    h->n = get_be(p + 1, f.bytes);
+    if (f.type == VI_WIRE_BOOL) {
+        h->n = *p & 1U;
+    } else if (f.type == VI_WIRE_INT) {
+        unsigned unused_bits = 64 - 8U * f.bytes;
+
+        h->i = (int64_t)(h->n << unused_bits) >> unused_bits;
         h->type = h->i < 0 ? VI_WIRE_INT : VI_WIRE_UINT;
-        if (h->i >= 0)
-            h->n = (uint64_t)h->i;
-    }
-    h->head_bytes = 1 + n;
-    return 0;
-}
+    } else if (f.type == VI_WIRE_DOUBLE) {
+        union {
+            uint32_t bits;
+            float is;
+        } single = {(uint32_t)h->n};
 
-/* The length of a msgpack value's head, by the value's first byte. 0: no value begins with it. */
-static size_t head_size(uint8_t c)
-{
-    static const uint8_t extra[0x20] = {
-        /* c0 */ 0, 0xff, 0, 0, 1, 2, 4, 2, 3, 5, 4, 8, 1, 2, 4, 8,
-        /* d0 */ 1, 2,    4, 8, 1, 1, 1, 1, 1, 1, 2, 4, 2, 4, 2, 4};
-    if (c < 0xc0 || c >= 0xe0)
-        return 1;
-    return extra[c - 0xc0] == 0xff ? 0 : 1U + extra[c - 0xc0];
+        memcpy(&h->d, &h->n, sizeof h->d);
+        h->d = f.bytes == sizeof single ? (double)single.is : h->d;
+    } else if (f.type == VI_WIRE_STR || f.type == VI_WIRE_BIN || f.type == VI_WIRE_EXT) {
+        h->body_bytes = f.bytes ? (size_t)h->n : 1U << (*p - FIRST_FIXEXT);
+    }
+    return 0;
 }
 
 /* Decodes a value's head. Returns 0, VI_EAGAIN if bytes are missing, or VI_EPROTO. */
 static int head(const uint8_t *p, size_t len, struct head *h)
 {
-    uint8_t c;
-    size_t hs;
-    int err;
-    memset(h, 0, sizeof *h);
+    int err = 0;
     if (len == 0)
         return VI_EAGAIN;
-    c = *p;
-    hs = head_size(c);
-    if (hs == 0)
-        return VI_EPROTO;
-    if (hs > len)
-        return VI_EAGAIN;
-    if (c < 0x80) {
-        h->type = VI_WIRE_UINT;
-        h->n = c;
-        h->head_bytes = 1;
-        return 0;
-    }
-    if (c >= 0xe0) {
-        h->type = VI_WIRE_INT;
-        h->i = (int8_t)c;
-        h->head_bytes = 1;
-        return 0;
-    }
-    if (c < 0xc0)
-        return c < 0x90              ? container(h, VI_WIRE_MAP, 1, c & 15U)
-               : c < 0xa0            ? container(h, VI_WIRE_ARRAY, 1, c & 15U)
-               : c - 0xa0U > len - 1 ? VI_EAGAIN
-                                     : body(h, VI_WIRE_STR, 1, c & 31U);
-    switch (c) {
-    case 0xc0:
-        h->type = VI_WIRE_NIL;
-        h->head_bytes = 1;
-        return 0;
-    case 0xc2:
-    case 0xc3:
-        h->type = VI_WIRE_BOOL;
-        h->n = c & 1U;
-        h->head_bytes = 1;
-        return 0;
-    case 0xc4:
-    case 0xc5:
-    case 0xc6: err = body(h, VI_WIRE_BIN, hs, get_be(p + 1, (unsigned)hs - 1)); break;
-    case 0xc7:
-    case 0xc8:
-    case 0xc9: err = body(h, VI_WIRE_EXT, hs, get_be(p + 1, (unsigned)hs - 2)); break;
-    case 0xd4:
-    case 0xd5:
-    case 0xd6:
-    case 0xd7:
-    case 0xd8: err = body(h, VI_WIRE_EXT, 2, 1U << (c - 0xd4)); break;
-    case 0xd9:
-    case 0xda:
-    case 0xdb: err = body(h, VI_WIRE_STR, hs, get_be(p + 1, (unsigned)hs - 1)); break;
-    case 0xdc:
-    case 0xdd: return container(h, VI_WIRE_ARRAY, hs, get_be(p + 1, (unsigned)hs - 1));
-    case 0xde:
-    case 0xdf: return container(h, VI_WIRE_MAP, hs, get_be(p + 1, (unsigned)hs - 1));
-    default: return number(h, c, p + 1);
-    }
-    if (!err && h->body_bytes > len - h->head_bytes)
-        return VI_EAGAIN;
-    return err;
+
+    if (*p >= FIRST_FORM && *p < FIRST_FORM + ARRAY_SIZE(forms))
+        err = long_head(p, len, h);
+    else
+        short_head(*p, h);
+    return !err && h->body_bytes > len - h->head_bytes ? VI_EAGAIN : err;
 }
 
 void vi_reader_init(struct vi_reader *r, const void *data, size_t len)
