@@ -133,11 +133,6 @@ void gossip_free(struct gossip *g)
 
 /* ---- time ------------------------------------------------------------------------------------ */
 
-static vi_time least(vi_time a, vi_time b)
-{
-    return a < b ? a : b;
-}
-
 vi_time gossip_deadline(const struct gossip *g)
 {
     vi_time t = VI_NEVER;
@@ -146,15 +141,16 @@ vi_time gossip_deadline(const struct gossip *g)
         return VI_NEVER;
     if (g->left)
         return g->next_gossip;
-    t = least(gossip_probe_deadline(g), least(gossip_relay_deadline(g), gossip_doubt_deadline(g)));
+    t = vi_earlier(gossip_probe_deadline(g),
+                   vi_earlier(gossip_relay_deadline(g), gossip_doubt_deadline(g)));
     if (g->norder)
-        t = least(t, g->next_store);
+        t = vi_earlier(t, g->next_store);
     if (g->norder && g->rumours)
-        t = least(t, g->next_gossip);
+        t = vi_earlier(t, g->next_gossip);
     if (g->norder || g->nseeds || g->members > 1)
-        t = least(t, g->next_sync);
+        t = vi_earlier(t, g->next_sync);
     if (!g->norder && g->nseeds)
-        t = least(t, g->next_join);
+        t = vi_earlier(t, g->next_join);
     return t;
 }
 

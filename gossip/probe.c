@@ -72,8 +72,7 @@ void gossip_doubt_until(const struct gossip *g, struct gossip_doubt *d, vi_time 
 {
     if (until < g->now)
         until = g->now;
-    if (until < d->until)
-        d->until = until;
+    d->until = vi_earlier(d->until, until);
 }
 
 void gossip_confirm(struct gossip *g, uint32_t i, const struct vi_id *accuser,
@@ -185,8 +184,7 @@ vi_time gossip_doubt_deadline(const struct gossip *g)
     for (uint32_t k = 0; k < g->nsuspects; k++) {
         const struct gossip_doubt *d = g->m[g->suspects[k]].doubt;
 
-        if (d->until < t)
-            t = d->until;
+        t = vi_earlier(t, d->until);
         if (d->ask < t && !g->cfg.plain)
             t = d->ask;
     }
@@ -232,8 +230,7 @@ static void begin(struct gossip *g)
         .on = true, .seq = ++g->seq, .sent = g->now, .target = *gossip_id(&g->m[i])};
     p->direct_until = g->now + gossip_probe_timeout(g);
     p->end = g->now + period;
-    if (p->direct_until > p->end)
-        p->direct_until = p->end;
+    p->direct_until = vi_earlier(p->direct_until, p->end);
     g->next_probe_at = p->end;
     g->count.probes++;
     ping(g, i, p->seq);

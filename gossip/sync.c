@@ -25,8 +25,7 @@ static void sooner(struct gossip *g, vi_time gap)
 {
     vi_time at = g->now + (vi_time)((double)gap * (0.9 + 0.2 * vi_rng_unit(g->rng)));
 
-    if (at < g->next_sync)
-        g->next_sync = at;
+    g->next_sync = vi_earlier(g->next_sync, at);
 }
 
 static void send_to(struct gossip *g, uint32_t to, struct gossip_out *o)

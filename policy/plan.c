@@ -178,10 +178,9 @@ static void stay(struct plan_guest *g, const char *why)
 /* Notes that the guest finds no place. */
 static void no_place(struct plan_guest *g, const char *why, const struct obstacle *o)
 {
-    char text[POLICY_RULE_TEXT], all[sizeof g->why];
+    char all[sizeof g->why];
     if (o->rule) {
-        snprintf(all, sizeof all, "%.78s keeps it from where there is room",
-                 policy_rule_text(o->rule, text));
+        snprintf(all, sizeof all, "%.78s keeps it from where there is room", RULE_TEXT_OF(o->rule));
         why = all;
     } else if (o->unsuited)
         why = g->unsuited_why;

@@ -55,11 +55,8 @@ static void make_folders(char *anchor, size_t from)
 /* It links the open file, whatever its path means by now. */
 static bool make_link(int fd, const struct stat *file, const char *anchor)
 {
-    char open_file[32];
-
-    snprintf(open_file, sizeof open_file, "/proc/self/fd/%d", fd);
     for (unsigned tries = 0; tries < 2; tries++) {
-        if (linkat(AT_FDCWD, open_file, AT_FDCWD, anchor, AT_SYMLINK_FOLLOW) == 0)
+        if (linkat(AT_FDCWD, PATH_OF_FD(fd), AT_FDCWD, anchor, AT_SYMLINK_FOLLOW) == 0)
             return true;
         if (errno != EEXIST)
             return false;

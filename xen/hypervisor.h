@@ -391,6 +391,12 @@ struct hv_view {
 /* Callbacks with an operation's result. err is 0 or a vi_err; detail is a sentence for people
  * and never NULL. */
 typedef void hv_done(void *arg, int err, const char *detail);
+/* For a caller to whom the outcome makes no difference. */
+static inline void hv_ignore(void *arg, int err, const char *detail)
+{
+    (void)arg, (void)err, (void)detail;
+}
+
 typedef void hv_host_done(void *arg, int err, const struct hv_host *host);
 typedef void hv_list_done(void *arg, int err, const struct hv_guest *guests, unsigned n);
 typedef void hv_describe_done(void *arg, int err, const char *detail,
@@ -536,6 +542,7 @@ bool hv_name_ok(const char *name); /* of a guest */
 /* What the hypervisor calls that guest: NAME or NAME@HOME. Returns out. */
 #define HV_FULL_NAME_MAX (2 * HV_NAME_MAX)
 char *hv_full_name(const char *name, const char *home, char out[HV_FULL_NAME_MAX]);
+#define FULL_NAME_OF(name, home) hv_full_name(name, home, (char[HV_FULL_NAME_MAX]){""})
 bool hv_drive_is_empty(const struct hv_disk *k);
 
 /* Parses the report that a guest writes to xenstore (deploy/guest/): one line of key=value

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/anchors.h"
 #include "xen/walk.h"
 
@@ -171,28 +172,20 @@ static int hash_file(int fd, const struct stat *before, uint8_t hash[IMAGES_HASH
     struct stat after;
     struct entry was = {0};
     uint8_t *buf = malloc(chunk);
-    int err = VI_EIO;
-
+    ssize_t n;
     if (!buf)
         return VI_ENOMEM;
+
     note(&was, before);
     crypto_generichash_init(&st, NULL, 0, IMAGES_HASH);
-    for (;;) {
-        ssize_t n = read(fd, buf, chunk);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            goto out;
-        if (n == 0)
-            break;
+    while ((n = TEMP_FAILURE_RETRY(read(fd, buf, chunk))) > 0)
         crypto_generichash_update(&st, buf, (size_t)n);
-    }
     crypto_generichash_final(&st, hash, IMAGES_HASH);
-    if (fstat(fd, &after) == 0)
-        err = unchanged(&was, &after) ? 0 : VI_EAGAIN;
-out:
     free(buf);
-    return err;
+
+    if (n < 0 || fstat(fd, &after))
+        return VI_EIO;
+    return unchanged(&was, &after) ? 0 : VI_EAGAIN;
 }
 
 static void keep(struct images *im, const char *path, const struct stat *st,
@@ -289,8 +282,7 @@ static void refresh_loose(struct images *im, unsigned i)
     read.err = VI_EIO;
     if (fd >= 0 && unchanged(&read.is, &w.file))
         read.err = hash_file(fd, &w.file, read.is.hash);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
 
     /* If the file has changed meanwhile, the next question notices that. */
     pthread_mutex_lock(&im->table);

@@ -1,7 +1,6 @@
 /* See obstacles.h. */
 #include "xen/obstacles.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -53,22 +52,16 @@ static void add(struct obstacles *o, const char *what, const char *remedy, const
 void obstacles_add(struct obstacles *o, const char *remedy, const char *fmt, ...)
 {
     char what[LINE_MOST];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(what, sizeof what, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(what, sizeof what, fmt);
     add(o, what, remedy, NULL, NULL, LASTING);
 }
 
 void obstacles_add_transient(struct obstacles *o, const char *fmt, ...)
 {
     char what[LINE_MOST];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(what, sizeof what, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(what, sizeof what, fmt);
     add(o, what, "try again soon", NULL, NULL, TRANSIENT);
 }
 
@@ -86,11 +79,8 @@ void obstacles_allow(struct obstacles *o, const char *setting, const char *value
                      ...)
 {
     char what[LINE_MOST];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(what, sizeof what, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(what, sizeof what, fmt);
     if (can_be_written(value))
         add(o, what, NULL, setting, value, LASTING);
     else

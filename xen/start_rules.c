@@ -1,10 +1,11 @@
 /* See start_rules.h. The comments name the function of libxl that has each rule. */
 #include "xen/start_rules.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "peer/base/text.h"
 
 #define DIGITS        "0123456789"
 #define VALUE         200 /* bytes of an option's value that are looked at */
@@ -64,11 +65,7 @@ static uint64_t number_or(const struct hv_description *d, const char *name, uint
 __attribute__((format(printf, 3, 4))) static bool refuse(struct start_fault *f, const char *setting,
                                                          const char *fmt, ...)
 {
-    va_list words;
-
-    va_start(words, fmt);
-    vsnprintf(f->text, sizeof f->text, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(f->text, sizeof f->text, fmt);
     f->setting = setting;
     return false;
 }

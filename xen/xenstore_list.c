@@ -5,11 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/system/local.h"
 
 #define ANSWER_MAX (4 << 20) /* bytes: over 100,000 UUIDs */
 
@@ -38,10 +37,7 @@ char **xenstore_split(const char *answer, size_t len, unsigned *n)
 static int ask(int fd, const char *path, char ***names, unsigned *n)
 {
     struct xsd_sockmsg head = {.type = XS_DIRECTORY, .len = (uint32_t)strlen(path) + 1};
-    struct sockaddr_un at = {.sun_family = AF_UNIX};
-
-    snprintf(at.sun_path, sizeof at.sun_path, "%s", xs_daemon_socket());
-    if (TEMP_FAILURE_RETRY(connect(fd, (struct sockaddr *)&at, sizeof at)))
+    if (fd < 0)
         return errno == ENOENT || errno == ECONNREFUSED ? ENOTSUP : errno;
 
     if (!file_send_all(fd, &head, sizeof head) || !file_send_all(fd, path, head.len) ||
@@ -66,14 +62,12 @@ static int ask(int fd, const char *path, char ***names, unsigned *n)
 
 char **xenstore_list(struct xs_handle *xs, const char *path, unsigned *n)
 {
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = local_connect(xs_daemon_socket(), SOCK_STREAM);
     char **names = NULL;
 
     *n = 0;
-    if (fd < 0)
-        return NULL;
     int error = ask(fd, path, &names, n);
-    close(fd);
+    file_close(fd);
 
     /* libxenstore reaches a store in another domain, asks for parts, and translates errors. */
     if (error == ENOTSUP)

@@ -136,13 +136,12 @@ bool xl_file_value(const char *text, const char *key, struct xl_piece *out)
 
 bool xl_file_is_of(const char *text, const char *name, const struct vi_id *uuid)
 {
-    char id[VI_UUID_TEXT];
     struct xl_piece v;
 
     if (!name[0] || !xl_file_value(text, "name", &v) || !xl_piece_is(v, name))
         return false;
     return !xl_file_value(text, "uuid", &v) ||
-           (v.len == VI_UUID_TEXT - 1 && !strncasecmp(v.at, vi_uuid_format(uuid, id), v.len));
+           (v.len == VI_UUID_TEXT - 1 && !strncasecmp(v.at, UUID_TEXT_OF(uuid), v.len));
 }
 
 /* ---- what it must not have ---- */

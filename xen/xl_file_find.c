@@ -5,7 +5,6 @@
  * could have written it, and if it names the guest. */
 #include "xen/xl_file.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -15,6 +14,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 
 #define ENTRIES_MAX 4096 /* that are looked at in a folder */
 
@@ -67,31 +67,28 @@ static bool read_one(int folder, const char *file, char text[XL_FILE_SIZE])
 static void look_in(struct search *s, const char *folder, bool is_auto)
 {
     char text[XL_FILE_SIZE];
-    DIR *dir = opendir(folder);
-    const struct dirent *e;
-    if (!dir)
-        return;
+    unsigned seen = 0;
 
-    for (unsigned n = 0; n < ENTRIES_MAX && (e = readdir(dir)); n++) {
-        enum rank rank = is_auto ? IN_AUTO : rank_of(e->d_name, s->name);
-        if (e->d_name[0] == '.' || rank == NO_RANK || rank < s->rank ||
-            !read_one(dirfd(dir), e->d_name, text) || !xl_file_is_of(text, s->name, s->uuid))
+    EACH_NAME (f, folder) {
+        enum rank rank = is_auto ? IN_AUTO : rank_of(f.name, s->name);
+        if (++seen > ENTRIES_MAX)
+            return;
+        if (f.name[0] == '.' || rank == NO_RANK || rank < s->rank ||
+            !read_one(dirfd(f.dir), f.name, text) || !xl_file_is_of(text, s->name, s->uuid))
             continue;
+
         s->ambiguous = rank == s->rank && (s->ambiguous || strcmp(text, s->text) != 0);
         s->rank = rank;
         memcpy(s->text, text, strlen(text) + 1);
     }
-    closedir(dir);
 }
 
 int xl_file_find(const char *folder, const char *name, const struct vi_id *uuid,
                  char text[XL_FILE_SIZE], char *why, size_t cap)
 {
     struct search s = {.name = name, .uuid = uuid, .text = text};
-    char automatic[PATH_MAX];
 
-    snprintf(automatic, sizeof automatic, "%s/auto", folder);
-    look_in(&s, automatic, true);
+    look_in(&s, PATH_OF("%s/auto", folder), true);
     look_in(&s, folder, false);
     if (s.rank != NO_RANK && !s.ambiguous)
         return 0;

@@ -8,6 +8,8 @@
 
 #include "overlay/bulk/internal.h"
 #include "peer/base/err.h"
+#include "peer/base/fail.h"
+#include "peer/base/file.h"
 
 static const uint8_t MAGIC[7] = "Violin\1";
 
@@ -73,8 +75,7 @@ static void reversed(struct bulk *b, const uint8_t token[BULK_TOKEN], size_t res
         bulk_connected(a);
         return;
     }
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     bulk_finish(a, VI_EIO, uv_strerror(err));
 }
 
@@ -202,10 +203,8 @@ struct bulk_server *bulk_listen(uv_loop_t *loop, const char *listen, uint16_t po
     struct bulk_server *s = calloc(1, sizeof *s);
     struct sockaddr_storage ss;
     int err;
-    if (!s) {
-        snprintf(why, cap, "out of memory");
-        return NULL;
-    }
+    if (!s)
+        return vi_fail(NULL, why, cap, "out of memory");
     s->loop = loop;
     s->cfg = cfg;
     s->rng = rng;

@@ -3,21 +3,17 @@
 #include <time.h>
 
 #include "overlay/datapath/internal.h"
+#include "peer/base/file.h"
 
 /* Returns 0 if the kernel doesn't count that (Documentation/scheduler/sched-stats.rst). */
 static vi_time waited(const struct worker *w)
 {
-    unsigned long long ns = 0;
-    char path[64];
+    unsigned long long ns;
+    char times[64];
 
-    snprintf(path, sizeof path, "/proc/self/task/%d/schedstat", (int)atomic_load(&w->tid));
-    FILE *f = fopen(path, "re");
-    if (!f)
-        return 0;
-    if (fscanf(f, "%*u %llu", &ns) != 1)
-        ns = 0;
-    fclose(f);
-    return (vi_time)(ns / 1000);
+    (void)file_read_text(PATH_OF("/proc/self/task/%d/schedstat", (int)atomic_load(&w->tid)), times,
+                         sizeof times);
+    return sscanf(times, "%*u %llu", &ns) == 1 ? (vi_time)(ns / 1000) : 0;
 }
 
 static vi_time ran(const struct worker *w)

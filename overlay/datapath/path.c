@@ -218,11 +218,6 @@ static vi_time probe_ports(struct worker *w, const struct route *r)
     return spread_deadline(&p->spread, w->now);
 }
 
-static vi_time earlier(vi_time a, vi_time b)
-{
-    return a < b ? a : b;
-}
-
 static vi_time look_after(struct worker *w, const struct route *r)
 {
     struct path *p = r->s->path;
@@ -233,8 +228,8 @@ static vi_time look_after(struct worker *w, const struct route *r)
     }
 
     pthread_mutex_lock(&p->lock);
-    next = earlier(next, probe_size(w, r));
-    next = earlier(next, probe_ports(w, r));
+    next = vi_earlier(next, probe_size(w, r));
+    next = vi_earlier(next, probe_ports(w, r));
     pthread_mutex_unlock(&p->lock);
     return next;
 }
@@ -249,8 +244,7 @@ vi_time path_tick(struct worker *w)
             route_to(w->keyring, &r->s->keys.peer, w->now) != r)
             continue;
         at = look_after(w, r);
-        if (at < next)
-            next = at;
+        next = vi_earlier(next, at);
     }
     return next > w->now + 10 * VI_MSEC || next == VI_NEVER ? next : w->now + 10 * VI_MSEC;
 }

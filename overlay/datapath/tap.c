@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "overlay/datapath/internal.h"
+#include "peer/base/file.h"
 
 #ifndef TUN_F_USO4 /* since Linux 6.2 */
 #define TUN_F_USO4 0x20
@@ -94,8 +95,7 @@ void datapath_set_tap(struct datapath *d, const struct vi_id *env, int fd, bool 
     slot = t ? slot_of(t, env, fd >= 0) : SWITCH_ENVS;
     if (slot == SWITCH_ENVS) {
         /* there is no memory or no free slot; the switch has the same limit */
-        if (fd >= 0)
-            close(fd);
+        file_close(fd);
         free(t);
         pthread_mutex_unlock(&d->owner);
         return;

@@ -154,8 +154,7 @@ int cert_issue_as_delegate(struct cert *c, const struct cert_delegation *d,
     c->renewed = false;
     memset(&c->root, 0, sizeof c->root);
     c->caps &= givable(d);
-    if (c->not_after > d->not_after)
-        c->not_after = d->not_after;
+    c->not_after = vi_earlier(c->not_after, d->not_after);
     return sign(c, issuer_secret);
 }
 
@@ -196,8 +195,7 @@ int cert_renew_as_delegate(struct cert *c, const struct cert *old, const struct 
     c->delegated = c->renewed = true;
     c->by = *d;
     c->root = root_of(old);
-    if (c->not_after > d->not_after)
-        c->not_after = d->not_after;
+    c->not_after = vi_earlier(c->not_after, d->not_after);
     if (c->root.delegated && c->not_after > c->root.by.not_after)
         c->not_after = c->root.by.not_after;
     err = sign(c, issuer_secret);

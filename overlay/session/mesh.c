@@ -216,8 +216,7 @@ static void tick(struct mesh *m, vi_time now)
         struct mesh_peer *p = m->peers[i];
 
         if (p->due > now) {
-            if (p->due < m->due)
-                m->due = p->due;
+            m->due = vi_earlier(m->due, p->due);
             continue;
         }
         if (mesh_reserve(m, RESERVE))

@@ -40,6 +40,7 @@ bool mesh_addr_at(const struct mesh_addr *a); /* is `at` set? */
 /* Writes "1.2.3.4:5", "[2001:db8::1]:5", "via 1a2b3c4d", or "-" if there is no address. Returns
  * out. */
 char *mesh_addr_format(const struct mesh_addr *a, char out[MESH_ADDR_TEXT]);
+#define ADDR_TEXT_OF(a) mesh_addr_format(a, (char[MESH_ADDR_TEXT]){""})
 /* Reads the same forms; no host names. Returns 0 or VI_EINVAL. */
 int mesh_addr_parse(struct mesh_addr *a, const char *text);
 

@@ -308,15 +308,12 @@ vi_time mesh_admission_due(const struct mesh *m)
 
     for (uint32_t i = 0; i < m->cfg.max_admissions; i++) {
         t = m->adm[i] ? m->adm[i]->born + MESH_ADMISSION_LIFE : VI_NEVER;
-        if (t < due)
-            due = t;
+        due = vi_earlier(due, t);
     }
     if (m->join) {
         t = m->join->born + MESH_ADMISSION_LIFE;
-        if (m->join->next < t)
-            t = m->join->next;
-        if (t < due)
-            due = t;
+        t = vi_earlier(t, m->join->next);
+        due = vi_earlier(due, t);
     }
     return due;
 }

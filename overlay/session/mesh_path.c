@@ -602,8 +602,7 @@ vi_time mesh_path_due(const struct mesh_peer *p)
         return 0;
     if (relayed(p) && path->retry_at < t)
         t = path->retry_at;
-    if (path->burst_at < t)
-        t = path->burst_at;
+    t = vi_earlier(t, path->burst_at);
     for (unsigned i = 0; i < MESH_PROBES; i++)
         if (path->probe[i].nonce && path->probe[i].current &&
             path->probe[i].at + MESH_PROBE_WAIT < t)

@@ -219,30 +219,24 @@ void mesh_datagram(struct mesh *m, const struct mesh_addr *to, const void *data,
         mesh_say_bytes(m, &fx, data, len);
 }
 
-static void sooner(vi_time *due, vi_time t)
-{
-    if (t < *due)
-        *due = t;
-}
-
 /* Notes when this peer next needs a tick. The core's deadline is never later than that. */
 void mesh_touch(struct mesh *m, struct mesh_peer *p)
 {
     p->due = VI_NEVER;
     if (p->half.on)
-        sooner(&p->due, p->half.next);
+        p->due = vi_earlier(p->due, p->half.next);
     if (p->cur) {
-        sooner(&p->due, p->cur->born + MESH_REJECT_AFTER);
-        sooner(&p->due, p->rekey_at);
-        sooner(&p->due, p->keepalive_at);
-        sooner(&p->due, p->expect_at);
-        sooner(&p->due, mesh_path_due(p));
+        p->due = vi_earlier(p->due, p->cur->born + MESH_REJECT_AFTER);
+        p->due = vi_earlier(p->due, p->rekey_at);
+        p->due = vi_earlier(p->due, p->keepalive_at);
+        p->due = vi_earlier(p->due, p->expect_at);
+        p->due = vi_earlier(p->due, mesh_path_due(p));
         if (!p->cur->confirmed)
-            sooner(&p->due, p->cur->confirm_at);
+            p->due = vi_earlier(p->due, p->cur->confirm_at);
     }
     if (p->prev)
-        sooner(&p->due, p->prev->born + MESH_REJECT_AFTER);
+        p->due = vi_earlier(p->due, p->prev->born + MESH_REJECT_AFTER);
     if (p->next)
-        sooner(&p->due, p->next->born + MESH_PENDING);
-    sooner(&m->due, p->due);
+        p->due = vi_earlier(p->due, p->next->born + MESH_PENDING);
+    m->due = vi_earlier(m->due, p->due);
 }

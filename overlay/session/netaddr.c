@@ -26,16 +26,18 @@ socklen_t netaddr_to_sockaddr(const struct mesh_addr *a, struct sockaddr_storage
     return sizeof *s;
 }
 
-void netaddr_from_sockaddr(struct mesh_addr *a, const struct sockaddr_storage *from)
+void netaddr_from_sockaddr(struct mesh_addr *a, const void *from)
 {
+    sa_family_t family = from ? ((const struct sockaddr *)from)->sa_family : AF_UNSPEC;
+
     memset(a, 0, sizeof *a);
-    if (from->ss_family == AF_INET) {
-        const struct sockaddr_in *s = (const struct sockaddr_in *)from;
+    if (family == AF_INET) {
+        const struct sockaddr_in *s = from;
         a->family = 4;
         a->port = ntohs(s->sin_port);
         memcpy(a->ip, &s->sin_addr, 4);
-    } else if (from->ss_family == AF_INET6) {
-        const struct sockaddr_in6 *s = (const struct sockaddr_in6 *)from;
+    } else if (family == AF_INET6) {
+        const struct sockaddr_in6 *s = from;
         a->port = ntohs(s->sin6_port);
         if (IN6_IS_ADDR_V4MAPPED(&s->sin6_addr)) {
             a->family = 4;
@@ -58,12 +60,9 @@ static unsigned take(struct mesh_addr *out, unsigned n, unsigned most, const str
                      bool loopback)
 {
     for (const struct addrinfo *i = found; i && n < most; i = i->ai_next) {
-        struct sockaddr_storage ss = {0};
         unsigned k = 0;
-        if (i->ai_addrlen > sizeof ss)
-            continue;
-        memcpy(&ss, i->ai_addr, i->ai_addrlen);
-        netaddr_from_sockaddr(&out[n], &ss);
+
+        netaddr_from_sockaddr(&out[n], i->ai_addr);
         while (k < n && !mesh_addr_equal(&out[k], &out[n]))
             k++;
         n += out[n].family && k == n && netaddr_is_loopback(&out[n]) == loopback;

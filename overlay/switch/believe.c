@@ -285,7 +285,8 @@ static void take_from_participant(struct vswitch *s, vi_time now, struct senv *e
 void switch_take_message(struct vswitch *s, vi_time now, const struct switch_event *ev)
 {
     struct switch_message m;
-    struct senv *e = switch_message_decode(&m, ev->data, ev->len) ? NULL : switch_env(s, &m.env);
+    struct senv *e =
+        decode_as(switch_message, &m, ev->data, ev->len) ? NULL : switch_env(s, &m.env);
     int at;
     if (!e)
         return;

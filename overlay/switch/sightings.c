@@ -21,8 +21,7 @@
 
 static void soon(struct vswitch *s, vi_time at)
 {
-    if (at < s->soon)
-        s->soon = at;
+    s->soon = vi_earlier(s->soon, at);
 }
 
 bool switch_changes_too_often(struct learned *l, vi_time now)

@@ -6,7 +6,7 @@
 #define MSG(kind)      IS(SWITCH_MSG_##kind)
 #define IN(kinds, ...) F_WHEN(switch_message, kind, kinds, __VA_ARGS__)
 
-static const struct codec message_codec = CODEC(switch_message, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec switch_message_codec = CODEC(switch_message, CODEC_UNBOUNDED, F_TUPLE(
     F_RANGE(switch_message, kind, SWITCH_MSG_STATEMENT, SWITCH_MSG_SEEN),
     F_BYTES(switch_message, env),
     IN(MSG(STATEMENT), /* a later release may have more environments */
@@ -39,10 +39,5 @@ void switch_send(struct vswitch *s, const struct vi_id *to, const struct switch_
         return;
 
     fx->peer = *to;
-    (void)codec_encode_len(&message_codec, m, fx->data, sizeof fx->data, &fx->len);
-}
-
-int switch_message_decode(struct switch_message *m, const uint8_t *data, size_t len)
-{
-    return codec_decode(&message_codec, m, data, len);
+    (void)codec_encode_len(&switch_message_codec, m, fx->data, sizeof fx->data, &fx->len);
 }

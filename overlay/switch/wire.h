@@ -4,6 +4,8 @@
 
 #include "overlay/switch/switch.h"
 
+#include "peer/base/codec.h"
+
 #define PER_PART          24 /* MAC addresses in a message: of a statement, */
 #define ADDRESSES_PER_MSG 8  /* with their IP addresses, */
 #define SEEN_PER_MSG      64 /* with their turns */
@@ -54,7 +56,7 @@ struct switch_message {
 
 /* Leaves an effect that sends it. */
 void switch_send(struct vswitch *s, const struct vi_id *to, const struct switch_message *m);
-/* Returns 0 or VI_EPROTO. m->transfer points into data. */
-int switch_message_decode(struct switch_message *m, const uint8_t *data, size_t len);
+/* A decoded message's `transfer` points into the bytes. */
+extern const struct codec switch_message_codec;
 
 #endif

@@ -39,3 +39,11 @@ bool vi_clock_kept(void)
 #endif
     return adjtimex(&t) >= 0 && t.maxerror < 16000000;
 }
+
+const char *vi_local_time(char out[VI_TIME_TEXT], int64_t seconds, const char *format)
+{
+    struct tm tm;
+
+    return localtime_r(&(time_t){seconds}, &tm) && strftime(out, VI_TIME_TEXT, format, &tm) ? out
+                                                                                            : "?";
+}

@@ -17,6 +17,11 @@ typedef int64_t vi_time; /* microseconds since an arbitrary start, or a duration
 #define VI_HOUR  (60 * VI_MIN)
 #define VI_NEVER INT64_MAX /* a deadline that never comes */
 
+static inline vi_time vi_earlier(vi_time a, vi_time b)
+{
+    return a < b ? a : b;
+}
+
 /* The pause after a periodic job that took `took`, so that the job fills about one part in `parts`
  * of the time, but no shorter than `least` and no longer than `most`. A dom0 that is short of CPU,
  * or has hundreds of guests, then keeps its time for their traffic and migrations. */
@@ -56,6 +61,13 @@ vi_time vi_clock_boottime(void);
 
 /* Wall clock in microseconds since 1970. For display and for the validity of certificates. */
 vi_time vi_clock_wall(void);
+
+/* Seconds since 1970 in the local zone, as strftime() writes them, or "?". The text lasts until the
+ * end of its block. */
+#define LOCAL_TIME_OF(seconds, format)                                                             \
+    vi_local_time((char[VI_TIME_TEXT]){""}, (int64_t)(seconds), format)
+#define VI_TIME_TEXT 64
+const char *vi_local_time(char out[VI_TIME_TEXT], int64_t seconds, const char *format);
 
 /* Does NTP or another source keep the wall clock right? */
 bool vi_clock_kept(void);

@@ -88,14 +88,12 @@ void vi_write_encoded(struct vi_writer *w, const void *bytes, size_t len)
 
 void put_id(struct vi_writer *w, const char *key, const struct vi_id *id)
 {
-    char text[VI_ID_TEXT];
-    put_text(w, key, vi_id_format(id, text));
+    put_text(w, key, ID_TEXT_OF(id));
 }
 
 void put_uuid(struct vi_writer *w, const char *key, const struct vi_id *id)
 {
-    char text[VI_UUID_TEXT];
-    put_text(w, key, vi_uuid_format(id, text));
+    put_text(w, key, UUID_TEXT_OF(id));
 }
 
 void put_flag(struct vi_writer *w, const char *key, bool v)

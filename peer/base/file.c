@@ -1,29 +1,47 @@
 /* Whole buffers and whole files. See file.h. */
 #include "peer/base/file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/system/folder.h"
+#include "peer/base/text.h"
+
+char *file_path(char out[PATH_MAX + 1], const char *fmt, ...)
+{
+    VI_FORMAT_ARGUMENTS(out, PATH_MAX + 1, fmt);
+    return out;
+}
 
 void file_close(int fd)
 {
+    int cause = errno;
+
     if (fd >= 0)
         close(fd);
+    errno = cause;
 }
 
 void file_close_once(int *fd)
 {
-    file_close(*fd);
+    file_close(file_take(fd));
+}
+
+int file_take(int *fd)
+{
+    int taken = *fd;
+
     *fd = -1;
+    return taken;
 }
 
 /* Counts what one system call has moved. False: it has failed, or the file has ended. */
@@ -60,6 +78,22 @@ bool file_read_line(const char *path, char *out, size_t cap)
     return has_line;
 }
 
+uint64_t file_read_number(const char *path)
+{
+    char text[24];
+
+    return file_read_text(path, text, sizeof text) ? strtoull(text, NULL, 10) : 0;
+}
+
+bool file_write_text(const char *path, const char *text)
+{
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    bool is_written = fd >= 0 && file_write_all(fd, text, strlen(text));
+
+    file_close(fd);
+    return is_written;
+}
+
 bool file_find_line(const char *path, const char *word, char *line, size_t cap)
 {
     FILE *f = fopen(path, "re");
@@ -86,16 +120,33 @@ ssize_t file_read_input(const char *path, void *out, size_t cap)
     return cause ? -1 : (ssize_t)len;
 }
 
+void *file_load(const char *path, size_t most, size_t *len)
+{
+    struct stat st;
+    char *bytes = NULL;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_open = fd >= 0 && !fstat(fd, &st);
+
+    *len = is_open ? (size_t)st.st_size : 0;
+    if (*len > most)
+        errno = EFBIG;
+    else if (is_open)
+        bytes = calloc(*len + 1, 1);
+    if (bytes && !file_read_all(fd, bytes, *len)) {
+        free(bytes);
+        bytes = NULL;
+    }
+    file_close(fd);
+    return bytes;
+}
+
 unsigned file_count(const char *folder, const char *pattern, char *first, size_t cap)
 {
-    DIR *dir = opendir(folder);
     unsigned n = 0;
 
-    for (const struct dirent *e; dir && (e = readdir(dir));)
-        if (!fnmatch(pattern, e->d_name, FNM_PERIOD) && !n++ && cap)
-            snprintf(first, cap, "%.*s", (int)cap - 1, e->d_name);
-    if (dir)
-        closedir(dir);
+    EACH_NAME (f, folder)
+        if (!fnmatch(pattern, f.name, FNM_PERIOD) && !n++ && cap)
+            snprintf(first, cap, "%.*s", (int)cap - 1, f.name);
     return n;
 }
 

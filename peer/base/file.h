@@ -2,14 +2,24 @@
 #ifndef PEER_BASE_FILE_H
 #define PEER_BASE_FILE_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
 
-/* These close a descriptor, unless it is negative. The second one then sets it to -1. */
+/* A path from a format, which lasts until the end of its block. If it is cut, it is still too long
+ * for the kernel, and so never names another file. */
+#define PATH_OF(...) file_path((char[PATH_MAX + 1]){""}, __VA_ARGS__)
+char *file_path(char out[PATH_MAX + 1], const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+#define PATH_OF_FD(fd) PATH_OF("/proc/self/fd/%d", fd)
+
+/* These close a descriptor, unless it is negative, and keep errno. The second one then sets it to
+ * -1. */
 void file_close(int fd);
 void file_close_once(int *fd);
+/* Hands a descriptor on, and sets it to -1. */
+int file_take(int *fd);
 
 /* Reads until len bytes have come, the input ends (errno is then EIO) or a read fails. Returns how
  * many have come. */
@@ -27,12 +37,19 @@ bool file_send_all(int fd, const void *data, size_t len);
 bool file_read_text(const char *path, char *out, size_t cap);
 /* The same for its first line, without the line's end. False: it has none. */
 bool file_read_line(const char *path, char *out, size_t cap);
+/* The decimal number with which a small file begins, or 0. */
+uint64_t file_read_number(const char *path);
+/* Writes to a file that exists, such as a setting in /sys. */
+bool file_write_text(const char *path, const char *text);
 /* Copies the first line that has the word, which must lie within its first cap - 1 bytes. */
 bool file_find_line(const char *path, const char *word, char *line, size_t cap);
 #define file_has(path, word) file_find_line(path, word, (char[2048]){""}, 2048)
 /* Reads the beginning of a file that a user has named; "-" is standard input. Returns how many
  * bytes have come, or -1. */
 ssize_t file_read_input(const char *path, void *out, size_t cap);
+/* A whole file with a NUL behind it, which the caller frees. NULL with EFBIG: it has more than
+ * `most` bytes. */
+void *file_load(const char *path, size_t most, size_t *len);
 /* How many names in a folder fit the shell's pattern. `first` gets one of them, unless cap is 0. */
 unsigned file_count(const char *folder, const char *pattern, char *first, size_t cap);
 

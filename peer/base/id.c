@@ -31,9 +31,7 @@ char *vi_id_format(const struct vi_id *id, char out[VI_ID_TEXT])
 
 char *vi_uuid_format(const struct vi_id *id, char out[VI_UUID_TEXT])
 {
-    char hex[VI_ID_TEXT];
-
-    vi_id_format(id, hex);
+    const char *hex = ID_TEXT_OF(id);
     snprintf(out, VI_UUID_TEXT, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16,
              hex + 20);
     return out;

@@ -26,6 +26,9 @@ bool vi_id_is_zero(const struct vi_id *a);
 char *vi_id_format(const struct vi_id *id, char out[VI_ID_TEXT]);
 /* Writes the id as a UUID with dashes, the form that Xen uses for guests. Returns out. */
 char *vi_uuid_format(const struct vi_id *id, char out[VI_UUID_TEXT]);
+/* These texts last until the end of the block. */
+#define ID_TEXT_OF(id)   vi_id_format(id, (char[VI_ID_TEXT]){""})
+#define UUID_TEXT_OF(id) vi_uuid_format(id, (char[VI_UUID_TEXT]){""})
 /* Reads 32 hexadecimal digits in any case. Dashes may be anywhere between bytes. Returns 0 or
  * VI_EINVAL. */
 int vi_id_parse(struct vi_id *id, const char *text);

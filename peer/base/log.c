@@ -1,7 +1,6 @@
 /* The log. See log.h. */
 #include "peer/base/log.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/index/lists.h"
+#include "peer/base/text.h"
 #include "peer/base/trace.h"
 
 static enum vi_level most_level = VI_LOG_INFO;
@@ -62,10 +62,7 @@ void vi_log(enum vi_level l, const char *area, const char *fmt, ...)
 {
     static const char *const words[] = {"error: ", "warning: ", "", ""};
     char text[1024], line[1100];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     /* keeps each event in one line, even if a peer's name has control characters */
     for (char *p = text; *p; p++)
         if ((unsigned char)*p < 32 || *p == 127)

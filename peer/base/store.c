@@ -220,18 +220,18 @@ static int finish_write(struct store *s, sqlite3_stmt *st)
     return err;
 }
 
-/* SQLITE_STATIC: the value outlives the step, so SQLite needs no memory for a copy. */
+/* SQLite refuses to bind to a statement that is NULL, so only the step need look at that.
+ * SQLITE_STATIC: the value outlives the step, so SQLite needs no memory for a copy. */
 static void bind_id(sqlite3_stmt *st, int at, const struct vi_id *id)
 {
-    if (st)
-        sqlite3_bind_blob(st, at, id->b, VI_ID_SIZE, SQLITE_STATIC);
+    sqlite3_bind_blob(st, at, id->b, VI_ID_SIZE, SQLITE_STATIC);
 }
 
 static void bind_blob(sqlite3_stmt *st, int at, const void *p, size_t len)
 {
-    if (st && len == 0)
+    if (len == 0)
         sqlite3_bind_zeroblob(st, at, 0);
-    else if (st)
+    else
         sqlite3_bind_blob(st, at, p, (int)len, SQLITE_STATIC);
 }
 
@@ -391,10 +391,10 @@ static int check_pages(struct store *s)
 /* SQLite takes an empty file for a new database. With a rollback journal beside it, it is one. */
 static bool was_emptied(const struct store *s)
 {
-    char journal[sizeof s->path + 16];
     struct stat st;
-    snprintf(journal, sizeof journal, "%s-journal", s->path);
-    return stat(s->path, &st) == 0 && st.st_size == 0 && access(journal, F_OK) < 0;
+
+    return stat(s->path, &st) == 0 && st.st_size == 0 &&
+           access(PATH_OF("%s-journal", s->path), F_OK) < 0;
 }
 
 static int open_file(struct store *s)
@@ -617,8 +617,7 @@ int store_put(struct store *s, enum store_kind kind, const struct vi_id *key, co
     if (len > STORE_RECORD_MAX)
         return VI_EINVAL;
     st = prepare(s, "INSERT OR REPLACE INTO records (kind, key, value) VALUES (?, ?, ?)");
-    if (st)
-        sqlite3_bind_int(st, 1, kind);
+    sqlite3_bind_int(st, 1, kind);
     bind_id(st, 2, key);
     bind_blob(st, 3, value, len);
     return finish_write(s, st);
@@ -650,8 +649,7 @@ int store_get(struct store *s, enum store_kind kind, const struct vi_id *key, vo
 int store_delete(struct store *s, enum store_kind kind, const struct vi_id *key)
 {
     sqlite3_stmt *st = prepare(s, "DELETE FROM records WHERE kind = ? AND key = ?");
-    if (st)
-        sqlite3_bind_int(st, 1, kind);
+    sqlite3_bind_int(st, 1, kind);
     bind_id(st, 2, key);
     return finish_write(s, st);
 }
@@ -659,8 +657,7 @@ int store_delete(struct store *s, enum store_kind kind, const struct vi_id *key)
 struct store_rows store_rows(struct store *s, enum store_kind kind)
 {
     sqlite3_stmt *st = prepare(s, "SELECT key, value FROM records WHERE kind = ? ORDER BY key");
-    if (st)
-        sqlite3_bind_int(st, 1, kind);
+    sqlite3_bind_int(st, 1, kind);
     return rows_of(s, st);
 }
 
@@ -669,10 +666,8 @@ struct store_rows store_rows_after(struct store *s, enum store_kind kind, const 
 {
     sqlite3_stmt *st = prepare(
         s, "SELECT key, value FROM records WHERE kind = ? AND key > ? ORDER BY key LIMIT ?");
-    if (st) {
-        sqlite3_bind_int(st, 1, kind);
-        sqlite3_bind_int64(st, 3, most);
-    }
+    sqlite3_bind_int(st, 1, kind);
+    sqlite3_bind_int64(st, 3, most);
     bind_id(st, 2, after);
     return rows_of(s, st);
 }
@@ -691,10 +686,8 @@ int store_set_number(struct store *s, const char *name, int64_t value)
 {
     sqlite3_stmt *st =
         prepare(s, "INSERT OR REPLACE INTO meta (name, value) VALUES ('n.' || ?, ?)");
-    if (st) {
-        sqlite3_bind_text(st, 1, name, -1, SQLITE_STATIC);
-        sqlite3_bind_int64(st, 2, value);
-    }
+    sqlite3_bind_text(st, 1, name, -1, SQLITE_STATIC);
+    sqlite3_bind_int64(st, 2, value);
     return finish_write(s, st);
 }
 
@@ -724,11 +717,9 @@ static int prune_history(struct store *s, vi_time wall)
     sqlite3_stmt *st =
         prepare(s, "DELETE FROM history WHERE seq <= (SELECT max(seq) FROM history) - ? OR "
                    "(wall < ? AND seq <= (SELECT max(seq) FROM history) - ?)");
-    if (st) {
-        sqlite3_bind_int(st, 1, STORE_HISTORY_MAX);
-        sqlite3_bind_int64(st, 2, wall - STORE_HISTORY_AGE);
-        sqlite3_bind_int(st, 3, STORE_HISTORY_LEAST);
-    }
+    sqlite3_bind_int(st, 1, STORE_HISTORY_MAX);
+    sqlite3_bind_int64(st, 2, wall - STORE_HISTORY_AGE);
+    sqlite3_bind_int(st, 3, STORE_HISTORY_LEAST);
     return finish_write(s, st);
 }
 
@@ -739,8 +730,7 @@ int store_history_add(struct store *s, vi_time wall, const void *record, size_t 
     if (len > STORE_RECORD_MAX)
         return VI_EINVAL;
     st = prepare(s, "INSERT INTO history (wall, record) VALUES (?, ?)");
-    if (st)
-        sqlite3_bind_int64(st, 1, wall);
+    sqlite3_bind_int64(st, 1, wall);
     bind_blob(st, 2, record, len);
     err = finish_write(s, st);
     /* only now and then, so that a new row usually costs one write */

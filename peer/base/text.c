@@ -1,8 +1,11 @@
 #include "peer/base/text.h"
 
+#include <ctype.h>
+#include <errno.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/array.h"
@@ -150,4 +153,16 @@ bool vi_text_has_word(const char *list, const char *word, char separator)
 bool vi_text_begins(const char *text, const char *beginning)
 {
     return !strncmp(text, beginning, strlen(beginning));
+}
+
+bool vi_text_number(const char *text, uint64_t most, uint64_t *out)
+{
+    char *end;
+
+    errno = 0;
+    uint64_t n = strtoull(text, &end, 10);
+    bool is_number = isdigit((unsigned char)*text) && !errno && !*end && n <= most;
+    if (is_number)
+        *out = n;
+    return is_number;
 }

@@ -2,8 +2,11 @@
 #ifndef PEER_BASE_TEXT_H
 #define PEER_BASE_TEXT_H
 
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
 
 /* How many bytes the UTF-8 character at s has (RFC 3629), of at most n; 0 if there is none. */
 size_t vi_utf8(const char *s, size_t n);
@@ -14,9 +17,20 @@ bool vi_text_is_printable(const char *s); /* ASCII without control characters */
 void vi_text_make_printable(char *s);     /* other bytes become `?` */
 
 bool vi_text_begins(const char *text, const char *beginning);
+/* Is the whole text a decimal number of at most `most`? Only then it sets *out. */
+bool vi_text_number(const char *text, uint64_t most, uint64_t *out);
 /* Where `ending` begins, if the text ends with it and has more; otherwise NULL. As with strchr(),
  * the caller may write there if the text is its own. */
 char *vi_text_ending(const char *text, const char *ending);
+
+/* For a function with the parameters `fmt, ...`: formats them into out. */
+#define VI_FORMAT_ARGUMENTS(out, cap, fmt)                                                         \
+    do {                                                                                           \
+        va_list arguments;                                                                         \
+        va_start(arguments, fmt);                                                                  \
+        vsnprintf(out, cap, fmt, arguments);                                                       \
+        va_end(arguments);                                                                         \
+    } while (0)
 
 /* Appends to the text in out. What doesn't fit is cut off between two characters: then false. */
 bool vi_text_add(char *out, size_t cap, const char *fmt, ...) __attribute__((format(printf, 3, 4)));

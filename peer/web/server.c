@@ -117,7 +117,7 @@ static enum access_sender sender_of(struct MHD_Connection *c, const struct socka
         return !uid || uid == geteuid() || account_in_group(uid, getegid()) ? SENDER_READER
                                                                             : SENDER_STRANGER;
 
-    netaddr_from_sockaddr(&at, (const struct sockaddr_storage *)from);
+    netaddr_from_sockaddr(&at, from);
     return netaddr_is_loopback(&at) ? SENDER_STRANGER : SENDER_AWAY;
 }
 

@@ -6,7 +6,6 @@
 #include <netinet/in.h>
 #include <pwd.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -14,8 +13,10 @@
 #include <unistd.h>
 
 #include "overlay/overlay.h"
+#include "peer/base/file.h"
 #include "peer/client/cli/cli.h"
 #include "peer/base/systemd.h"
+#include "peer/base/text.h"
 #include "peer/root/supervisor/supervisor.h"
 #include "peer/web/server.h"
 
@@ -32,14 +33,10 @@ struct web {
 static struct web web; /* the server's threads use it until the process ends */
 
 /* Says why the page can't be served, and returns the exit status for it. */
-static int wrong(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
-static int wrong(const char *fmt, ...)
+__attribute__((format(printf, 1, 2))) static int wrong(const char *fmt, ...)
 {
     char text[700];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     fprintf(stderr, "violin: %s\n", text);
     systemd_tell("STATUS", text); /* `systemctl status` shows it */
     return CLI_CONFIGURATION;
@@ -56,8 +53,7 @@ static char *read_file(const char *path, const char *what, bool secret)
     struct stat st;
     ssize_t n = fd < 0 || !text || fstat(fd, &st) ? -1 : read(fd, text, FILE_MOST - 1);
     int err = errno;
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (n < 0)
         wrong("the %s can't be read from `%s`: %s; the file must be readable by the group of the "
               "peer",

@@ -4,12 +4,12 @@
 #include "policy/envmove/internal.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 
 const char *envmove_phase_text(enum envmove_phase p)
 {
@@ -116,14 +116,11 @@ void envmove_tell(struct envmoves *s, const struct vi_id *move, const struct vi_
                   const char *fmt, ...)
 {
     struct envmove_effect *fx = envmove_push(s, ENVMOVE_FX_NOTE);
-    va_list ap;
     if (!fx)
         return;
     fx->id = *move;
     fx->env = *env;
-    va_start(ap, fmt);
-    vsnprintf(fx->why, sizeof fx->why, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(fx->why, sizeof fx->why, fmt);
 }
 
 void envmove_would(struct envmoves *s, const struct vi_id *domain)
@@ -194,7 +191,7 @@ void envmove_send(struct envmoves *s, vi_time now, const struct vi_id *to,
 {
     const char *name = fault_name(m->kind);
     uint8_t whole[ENVMOVE_WHOLE_MAX], part[ENVMOVE_MESSAGE_MAX];
-    int n = envmove_encode(m, whole, sizeof whole);
+    int n = encode_as(envmove_msg, m, whole, sizeof whole);
     size_t len;
     (void)now;
 
@@ -218,7 +215,7 @@ static void take(struct envmoves *s, vi_time now, const struct vi_id *from, stru
         return;
     if (m->kind == ENVMOVE_MSG_PART) {
         const struct envmove_partial *whole = envmove_join(s, now, from, m);
-        if (!whole || envmove_decode(m, whole->data, whole->len))
+        if (!whole || decode_as(envmove_msg, m, whole->data, whole->len))
             return;
     }
 
@@ -420,7 +417,7 @@ static void message(struct envmoves *s, vi_time now, const struct vi_id *from, c
                     size_t len)
 {
     struct envmove_msg m;
-    if (envmove_decode(&m, data, len) == 0)
+    if (decode_as(envmove_msg, &m, data, len) == 0)
         take(s, now, from, &m);
 }
 

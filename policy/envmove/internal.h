@@ -606,8 +606,7 @@ int envmove_lease_recover(struct envmoves *s, vi_time now, const struct envmove_
 /* wire.c */
 void envmove_grant_key(struct vi_id *key, const struct vi_id *move);
 void envmove_lease_key(struct vi_id *key, const struct vi_id *move, const struct vi_id *guest);
-int envmove_encode(const struct envmove_msg *m, uint8_t *out, size_t cap);
-int envmove_decode(struct envmove_msg *m, const uint8_t *data, size_t len);
+extern const struct codec envmove_msg_codec;
 int envmove_grant_encode(const struct envmove_grant *g, const struct vi_id *boot, uint8_t *out,
                          size_t cap);
 int envmove_lease_encode(const struct envmove_lease *e, const struct vi_id *boot, uint8_t *out,

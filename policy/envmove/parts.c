@@ -30,7 +30,7 @@ size_t envmove_part(const uint8_t *data, size_t len, unsigned i, uint8_t out[ENV
                             .part = data + (size_t)i * ENVMOVE_PART,
                             .part_len = size_of_part(len, i)};
     hash_of(&m.move, data, len);
-    return (size_t)envmove_encode(&m, out, ENVMOVE_MESSAGE_MAX);
+    return (size_t)encode_as(envmove_msg, &m, out, ENVMOVE_MESSAGE_MAX);
 }
 
 static struct envmove_partial *place_for(struct envmoves *s, vi_time now, const struct vi_id *from,

@@ -243,7 +243,7 @@ static const struct codec tally_codec = CODEC(envmove_tally, CODEC_UNBOUNDED, F_
 #define MSG(kind)      IS(ENVMOVE_MSG_##kind)
 #define IN(kinds, ...) F_WHEN(envmove_msg, kind, kinds, __VA_ARGS__)
 
-static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_WHOLE_MAX, F_TUPLE(
+const struct codec envmove_msg_codec = CODEC(envmove_msg, ENVMOVE_WHOLE_MAX, F_TUPLE(
     F_VERSION(VERSION),
     F_RANGE(envmove_msg, kind, ENVMOVE_MSG_LOOK, ENVMOVE_MSG_UNFIT),
     F_BYTES(envmove_msg, move),
@@ -283,16 +283,6 @@ static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_WHOLE_MAX, 
         F_CUSTOM(envmove_msg, seen, write_ages, read_ages),
         F_CUSTOM(envmove_msg, seen, write_further, read_further))));
 /* clang-format on */
-
-int envmove_encode(const struct envmove_msg *m, uint8_t *out, size_t cap)
-{
-    return codec_encode(&message_codec, m, out, cap);
-}
-
-int envmove_decode(struct envmove_msg *m, const uint8_t *data, size_t len)
-{
-    return codec_decode(&message_codec, m, data, len);
-}
 
 /* ---- records ---- */
 

@@ -9,7 +9,7 @@
 #define MEAN_OF 4 /* migrations between two hosts */
 
 /* clang-format off */
-static const struct codec sample_codec = CODEC(pace_sample, 4 * PACE_SAMPLE_MAX, F_TUPLE(
+const struct codec pace_sample_codec = CODEC(pace_sample, 4 * PACE_SAMPLE_MAX, F_TUPLE(
     F_BYTES(pace_sample, guest),
     F_BYTES(pace_sample, host),
     F_UNITS(pace_sample, at, VI_SEC, UINT64_C(1) << 40),
@@ -23,7 +23,7 @@ static const struct codec sample_codec = CODEC(pace_sample, 4 * PACE_SAMPLE_MAX,
 
 static const struct codec table_codec = CODEC(paces, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(1),
-    F_LIST(paces, sample, n, F_STRUCT(paces, sample[0], sample_codec)),
+    F_LIST(paces, sample, n, F_STRUCT(paces, sample[0], pace_sample_codec)),
     F_LATER));
 /* clang-format on */
 
@@ -172,16 +172,6 @@ const struct pace_sample *paces_latest(const struct paces *t, const struct vi_id
         if (vi_id_equal(&s->guest, guest) && vi_id_equal(&s->host, host))
             return s;
     return NULL;
-}
-
-int pace_sample_encode(const struct pace_sample *s, uint8_t *out, size_t cap)
-{
-    return codec_encode(&sample_codec, s, out, cap);
-}
-
-int pace_sample_decode(struct pace_sample *s, const uint8_t *data, size_t len)
-{
-    return codec_decode(&sample_codec, s, data, len);
 }
 
 int paces_encode(const struct paces *t, uint8_t *out, size_t cap)

@@ -7,6 +7,7 @@
 
 #include <stddef.h>
 
+#include "peer/base/codec.h"
 #include "policy/host/host.h"
 
 #define PACE_SAMPLES    192
@@ -60,8 +61,7 @@ const struct pace_sample *paces_latest(const struct paces *t, const struct vi_id
                                        const struct vi_id *host);
 
 /* The encoders return the length or a vi_err, and the decoders 0 or a vi_err. */
-int pace_sample_encode(const struct pace_sample *s, uint8_t *out, size_t cap);
-int pace_sample_decode(struct pace_sample *s, const uint8_t *data, size_t len);
+extern const struct codec pace_sample_codec;
 int paces_encode(const struct paces *t, uint8_t *out, size_t cap);
 int paces_decode(struct paces *t, const uint8_t *data, size_t len);
 

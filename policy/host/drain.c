@@ -63,8 +63,7 @@ void policy_set_draining(struct policy *p, vi_time now, bool draining)
         end_rests(p);
     p->load.draining = draining;
     p->load.drained = false;
-    if (p->next > now)
-        p->next = now;
+    p->next = vi_earlier(p->next, now);
 }
 
 void policy_rush(struct policy *p, vi_time now, vi_time until)

@@ -150,7 +150,6 @@ void policy_consider_mend(struct policy *p, vi_time now)
     struct guest_state *g;
     struct policy_rules v;
     struct vi_id to;
-    char text[POLICY_RULE_TEXT];
     if (p->n_rules == 0 || (p->mended_at && now - p->mended_at < MEND_EVERY))
         return;
     g = to_mend(p, now);
@@ -161,5 +160,5 @@ void policy_consider_mend(struct policy *p, vi_time now)
     if (!rule)
         return; /* the rule isn't broken at this moment */
     p->mended_at = now;
-    policy_probe(p, now, g, NULL, vi_id_is_zero(&to) ? NULL : &to, policy_rule_text(rule, text));
+    policy_probe(p, now, g, NULL, vi_id_is_zero(&to) ? NULL : &to, RULE_TEXT_OF(rule));
 }

@@ -3,13 +3,13 @@
 #include "policy/host/host.h"
 
 #include <math.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/text.h"
 #include "policy/host/cores.h"
 #include "policy/host/job/capacity.h"
 #include "policy/host/job/job.h"
@@ -89,8 +89,7 @@ bool policy_configure(struct policy *p, const struct policy_config *c)
         return false;
     p->cfg = *c;
     p->load.observes = !c->automatic;
-    if (p->next > next)
-        p->next = next;
+    p->next = vi_earlier(p->next, next);
     return true;
 }
 
@@ -159,12 +158,9 @@ struct policy_decision *policy_decide(struct policy *p, vi_time now, struct gues
 {
     struct policy_decision *d;
     char text[POLICY_TEXT];
-    va_list ap;
     bool repeats =
         !policy_acts(p) || kind == POLICY_SHORT || kind == POLICY_REFUSE || kind == POLICY_KILLED;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     if (repeats && g->said[kind] && now - g->said[kind] < SAY_AGAIN)
         return NULL;
     d = &g->decisions[g->next_decision++ % POLICY_KEPT];

@@ -78,6 +78,7 @@ unsigned policy_rule_widest_spread(const struct policy_rules *r, const struct vi
 /* Writes, for example, "rule 3 (spread: another of its guests is there)", to explain why a guest
  * isn't on a host. Returns out. */
 const char *policy_rule_text(const struct policy_rule *r, char out[POLICY_RULE_TEXT]);
+#define RULE_TEXT_OF(rule) policy_rule_text(rule, (char[POLICY_RULE_TEXT]){""})
 /* Returns a rule that keeps these two guests apart, or NULL. For plans that place several guests at
  * once. */
 const struct policy_rule *policy_rule_apart(const struct policy_rules *r, const struct vi_id *env,

@@ -13,10 +13,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint64_t lacks;
     int n;
     (void)diskask_answer_decode(&lacks, data, size);
-    if (diskask_decode(&q, data, size))
+    if (decode_as(diskask, &q, data, size))
         return 0;
-    n = diskask_encode(&q, out, sizeof out);
-    if (n < 0 || diskask_decode(&again, out, (size_t)n) || memcmp(&q, &again, sizeof q) != 0)
+    n = encode_as(diskask, &q, out, sizeof out);
+    if (n < 0 || decode_as(diskask, &again, out, (size_t)n) || memcmp(&q, &again, sizeof q) != 0)
         __builtin_trap(); /* what was believed can be said */
     return 0;
 }

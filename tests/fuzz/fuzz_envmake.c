@@ -135,7 +135,7 @@ static int provision_wire_check(const uint8_t *data, size_t len)
     static struct provision_job j;
     struct provision_question q;
     struct provision_answer a;
-    if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len) ||
+    if (!provision_question_decode(&q, data, len) || !decode_as(provision_answer, &a, data, len) ||
         !provision_spec_decode(&j.spec, data, len))
         return 0;
     return provision_job_decode(&j, data, len);

@@ -112,7 +112,7 @@ static void drain(struct envmoves *s, vi_time now)
 static int envmove_message_check(const uint8_t *data, size_t len)
 {
     static struct envmove_msg m;
-    return envmove_decode(&m, data, len);
+    return decode_as(envmove_msg, &m, data, len);
 }
 
 static int envmove_record_check(const uint8_t *data, size_t len)

@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct pace_sample s;
 
     (void)paces_decode(&t, data, size);
-    if (pace_sample_decode(&s, data, size) == 0)
+    if (decode_as(pace_sample, &s, data, size) == 0)
         paces_learn(&t, &s);
 
     s = t.sample[0];

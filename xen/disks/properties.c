@@ -41,13 +41,11 @@ unsigned disk_properties_declared(const char *word)
 
 int disk_properties_refuse(unsigned lost, const char *place, char *why, size_t cap)
 {
-    char text[DISK_PROPERTIES_TEXT];
-
     if (!lost)
         return 0;
     return vi_fail(VI_EREFUSED, why, cap,
                    "it is %s, unlike %s; `violin migrate --force` accepts that",
-                   disk_properties_text(lost, text), place);
+                   PROPERTIES_TEXT_OF(lost), place);
 }
 
 /* ---- what the kernel says */

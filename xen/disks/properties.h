@@ -24,6 +24,7 @@ struct disk_demand {
 #define DISK_PROPERTIES_TEXT 80
 /* Such as "encrypted, redundant". Returns out. */
 const char *disk_properties_text(unsigned properties, char out[DISK_PROPERTIES_TEXT]);
+#define PROPERTIES_TEXT_OF(set) disk_properties_text(set, (char[DISK_PROPERTIES_TEXT]){""})
 /* What a word of the setting `disk-properties` stands for; 0: it isn't valid. */
 unsigned disk_properties_declared(const char *word);
 /* Of an array of md or the device mapper, with a level such as "raid5_ls". */

@@ -19,8 +19,6 @@ bool snap_name_ok(const char *name)
 
 int snap_encode(const struct disk_snap *s, char out[SNAP_TEXT])
 {
-    char disk[VI_ID_TEXT], id[VI_ID_TEXT], by[VI_ID_TEXT], guest[VI_ID_TEXT];
-
     if (vi_id_is_zero(&s->disk) || vi_id_is_zero(&s->id) || !s->sectors ||
         s->sectors > DISK_SECTORS_MAX || s->taken > INT64_MAX ||
         (s->name[0] && !snap_name_ok(s->name)))
@@ -28,9 +26,9 @@ int snap_encode(const struct disk_snap *s, char out[SNAP_TEXT])
     return snprintf(out, SNAP_TEXT,
                     "violin snapshot 1\ndisk %s\nid %s\nname %s\nsectors %" PRIu64
                     "\ntaken %" PRIu64 "\nby %s\nguest %s\ndisks %" PRIu32 "\nguests %" PRIu32 "\n",
-                    vi_id_format(&s->disk, disk), vi_id_format(&s->id, id),
-                    s->name[0] ? s->name : NO_NAME, s->sectors, s->taken, vi_id_format(&s->by, by),
-                    vi_id_format(&s->guest, guest), s->disks, s->guests);
+                    ID_TEXT_OF(&s->disk), ID_TEXT_OF(&s->id), s->name[0] ? s->name : NO_NAME,
+                    s->sectors, s->taken, ID_TEXT_OF(&s->by), ID_TEXT_OF(&s->guest), s->disks,
+                    s->guests);
 }
 
 /* sscanf() is lenient, so only a text that encodes to itself is valid. */

@@ -10,6 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/libxl/internal.h"
 #include "xen/libxl/options.h"
 
@@ -73,9 +75,7 @@ static void judge_disks(struct backend *lx, const libxl_domain_config *c, struct
 
 static bool by_libvirt(const char *name)
 {
-    char path[256];
-    snprintf(path, sizeof path, "/run/libvirt/libxl/%s.xml", name);
-    return access(path, F_OK) == 0;
+    return access(PATH_OF("/run/libvirt/libxl/%s.xml", name), F_OK) == 0;
 }
 
 /* Adds all that keeps a guest on this host to o, and fills options with its settings. */
@@ -174,10 +174,9 @@ int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_con
 static int build_drive(const struct hv_description *d, const struct hv_disk *k,
                        libxl_device_disk *out, char *why, size_t cap)
 {
-    if (d->type != HV_HVM || strcmp(k->storage_id, HV_STORAGE_NO_DISC) != 0) {
-        snprintf(why, cap, "disk %s: this host has no storage %.40s", k->vdev, k->storage_id);
-        return VI_EUNSUPPORTED;
-    }
+    if (d->type != HV_HVM || strcmp(k->storage_id, HV_STORAGE_NO_DISC) != 0)
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "disk %s: this host has no storage %.40s",
+                       k->vdev, k->storage_id);
     out->format = LIBXL_DISK_FORMAT_EMPTY;
     out->is_cdrom = out->removable = 1;
     out->vdev = strdup(k->vdev);

@@ -103,7 +103,6 @@ void backend_console_leave(libxl_domain_config *c)
 static int place_screen(const struct backend *lx, const libxl_uuid *guest, libxl_vnc_info *vnc)
 {
     const char *at = given(lx->allowed.vnc_listen) ? lx->allowed.vnc_listen : LOOPBACK;
-    char uuid[VI_ID_TEXT];
     struct vi_id id;
     int len;
 
@@ -116,8 +115,7 @@ static int place_screen(const struct backend *lx, const libxl_uuid *guest, libxl
     memcpy(id.b, libxl_uuid_bytearray_const(guest), sizeof id.b);
     if (!given(vnc->passwd)) {
         libxl_defbool_set(&vnc->findunused, false);
-        len =
-            asprintf(&vnc->listen, UNIX VNC_SOCKETS "%s:%d", vi_id_format(&id, uuid), vnc->display);
+        len = asprintf(&vnc->listen, UNIX VNC_SOCKETS "%s:%d", ID_TEXT_OF(&id), vnc->display);
     } else if (strchr(at, ':')) {
         len = asprintf(&vnc->listen, "[%s]:%d", at, vnc->display);
     } else {

@@ -35,7 +35,6 @@ static bool being_created(const struct backend_op *op)
  * its own name. */
 static int creatable(struct backend_op *op, char *why, size_t cap)
 {
-    char name[HV_FULL_NAME_MAX];
     uint32_t holder;
     int err;
 
@@ -44,7 +43,7 @@ static int creatable(struct backend_op *op, char *why, size_t cap)
     err = backend_receivable(op, BACKEND_CREATE, why, cap);
     if (err)
         return err;
-    hv_full_name(op->d->name, op->d->home, name);
+    const char *name = FULL_NAME_OF(op->d->name, op->d->home);
     if (libxl_name_to_domid(op->lx->ctx, name, &holder) == 0)
         return vi_fail(VI_EEXIST, why, cap, "a guest called %s is here already", name);
     free(op->config.c_info.name);

@@ -6,9 +6,7 @@
 #include "xen/libxl/early.h"
 
 #include <fcntl.h>
-#include <libmnl/libmnl.h>
 #include <linux/if_tun.h>
-#include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +14,7 @@
 #include <sys/ioctl.h>
 
 #include "peer/base/file.h"
+#include "peer/base/system/netdev.h"
 
 #define NOTES "/tool/violin/taps"
 #define NAME  "vif%u.%u-emu" /* libxl's */
@@ -55,19 +54,7 @@ bool backend_tap_make(struct backend *lx, uint32_t domid, const libxl_device_nic
 /* Unlike TUNSETPERSIST, this works while a dying device model still has it open. */
 static bool remove_tap(const char *name)
 {
-    struct {
-        struct nlmsghdr head;
-        struct ifinfomsg link;
-    } request = {
-        {.nlmsg_len = sizeof request, .nlmsg_type = RTM_DELLINK, .nlmsg_flags = NLM_F_REQUEST},
-        {.ifi_index = (int)if_nametoindex(name)}};
-    struct mnl_socket *s =
-        request.link.ifi_index ? mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC) : NULL;
-
-    if (s) {
-        (void)mnl_socket_sendto(s, &request, sizeof request);
-        mnl_socket_close(s);
-    }
+    (void)netdev_remove(name);
     return !if_nametoindex(name);
 }
 

@@ -20,12 +20,11 @@ int kept_disks_encode(const struct kept_disk *disks, unsigned n, char out[KEPT_D
     if (n > HV_DISKS_MAX)
         return VI_EINVAL;
     for (unsigned i = 0; i < n; i++) {
-        char id[VI_ID_TEXT];
         size_t len = vdev_length(disks[i].vdev);
         if (len == 0 || disks[i].vdev[len])
             return VI_EINVAL;
         at += (size_t)snprintf(out + at, KEPT_DISKS_MAX - at, LINE "%s %s\n", disks[i].vdev,
-                               vi_id_format(&disks[i].id, id));
+                               ID_TEXT_OF(&disks[i].id));
     }
     return (int)at;
 }

@@ -90,22 +90,17 @@ int backend_has_room(struct backend_op *op, char *why, size_t cap)
 /* The target in xenstore, which `xl` sets, too. 0 while the domain is being built. */
 uint64_t backend_memory_target(struct backend *lx, uint32_t domid)
 {
-    char *text = backend_xs_read(lx, TARGET_NODE, domid), *end;
-    unsigned long long kb = 0;
+    char *text = backend_xs_read(lx, TARGET_NODE, domid);
+    uint64_t kb = 0;
 
-    if (text) {
-        kb = strtoull(text, &end, 10);
-        if (*end)
-            kb = 0;
-    }
+    (void)(text && vi_text_number(text, UINT64_MAX, &kb));
     free(text);
     return kb;
 }
 
 char *backend_note_read(struct backend *lx, const char *directory, const struct vi_id *uuid)
 {
-    char id[VI_UUID_TEXT];
-    char *text = backend_xs_read(lx, "%s/%s", directory, vi_uuid_format(uuid, id));
+    char *text = backend_xs_read(lx, "%s/%s", directory, UUID_TEXT_OF(uuid));
 
     if (text && vi_text_ending(text, GONE))
         *vi_text_ending(text, GONE) = '\0';
@@ -126,20 +121,19 @@ bool backend_memory_kept(struct backend *lx, const struct vi_id *uuid, struct gu
 
 void backend_memory_forget(struct backend *lx, const struct vi_id *uuid)
 {
-    char id[VI_UUID_TEXT];
-    (void)backend_xs_write(lx, NULL, MEMORY "/%s", vi_uuid_format(uuid, id));
+    (void)backend_xs_write(lx, NULL, MEMORY "/%s", UUID_TEXT_OF(uuid));
 }
 
 void backend_memory_saved(struct backend *lx, const struct backend_dom *gone)
 {
-    char id[VI_UUID_TEXT], text[GUEST_MEMORY_TEXT];
+    char text[GUEST_MEMORY_TEXT];
     struct guest_memory m;
     if (!backend_memory_kept(lx, &gone->uuid, &m) || m.domid != gone->domid)
         return;
 
     m.domid = SAVED;
     guest_memory_format(&m, text);
-    (void)backend_xs_write(lx, text, MEMORY "/%s", vi_uuid_format(&gone->uuid, id));
+    (void)backend_xs_write(lx, text, MEMORY "/%s", UUID_TEXT_OF(&gone->uuid));
 }
 
 void backend_memory_keep(struct backend *lx, const struct vi_id *uuid, uint32_t domid,
@@ -147,7 +141,7 @@ void backend_memory_keep(struct backend *lx, const struct vi_id *uuid, uint32_t 
 {
     struct guest_memory m = {
         .domid = domid, .boot_kb = boot_kb, .target_kb = backend_memory_target(lx, domid)};
-    char id[VI_UUID_TEXT], text[GUEST_MEMORY_TEXT];
+    char text[GUEST_MEMORY_TEXT];
 
     if (!boot_kb) { /* an existing note would be out of date */
         backend_memory_forget(lx, uuid);
@@ -156,7 +150,7 @@ void backend_memory_keep(struct backend *lx, const struct vi_id *uuid, uint32_t 
     if (!m.target_kb) /* the domain is disappearing, and its last target is noted already */
         return;
     guest_memory_format(&m, text);
-    if (!backend_xs_write(lx, text, MEMORY "/%s", vi_uuid_format(uuid, id)))
+    if (!backend_xs_write(lx, text, MEMORY "/%s", UUID_TEXT_OF(uuid)))
         vi_log(VI_LOG_WARN, "xen",
                "domain %u: its configured memory can't be stored in xenstore; after a reboot it "
                "starts "

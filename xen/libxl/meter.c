@@ -10,6 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
+
 #define SECTOR    512
 #define MBIT      125000 /* bytes */
 #define MBIT_MOST 10000000
@@ -96,8 +98,8 @@ static void each(int in, const char *path, const char *const *but,
     }
     if (list)
         closedir(list);
-    else if (fd >= 0)
-        close(fd);
+    else
+        file_close(fd);
 }
 
 /* ---- the host ---- */
@@ -225,11 +227,9 @@ static void add_interface(struct hv_guest *g, int dir)
 static void vif(void *arg, const struct entry *e)
 {
     struct guests *all = arg;
-    char path[64];
     int emulated;
     add_interface(all->present, e->dir);
-    snprintf(path, sizeof path, "class/net/%.15s-emu", e->name);
-    emulated = folder(all->top, path);
+    emulated = folder(all->top, PATH_OF("class/net/%.15s-emu", e->name));
     if (emulated < 0)
         return;
     add_interface(all->present, emulated);

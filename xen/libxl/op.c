@@ -1,6 +1,5 @@
 /* Queues the libxl backend's operations, runs their asynchronous libxl calls, and ends them. */
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include "peer/base/array.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "xen/consoles.h"
 #include "xen/disks/aliases/aliases.h"
 #include "xen/libxl/early.h"
@@ -226,11 +226,8 @@ static void handle_closed(uv_handle_t *h)
 void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
 {
     char detail[256];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(detail, sizeof detail, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(detail, sizeof detail, fmt);
     op->exclusive = false;
     backend_rounds_end(op);
     backend_work_ended(op);

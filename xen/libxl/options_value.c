@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "xen/libxl/options.h"
 
@@ -124,11 +125,9 @@ bool option_means_pygrub(const char *path)
 bool option_means_of_xen(const char *path, const char *name)
 {
     static const char *const folders[] = {"/usr/lib*/xen*", "/usr/local/lib*/xen*"};
-    char pattern[96];
 
     for (size_t i = 0; i < ARRAY_SIZE(folders); i++) {
-        snprintf(pattern, sizeof pattern, "%s/%s", folders[i], name);
-        if (fnmatch(pattern, path, FNM_PATHNAME) == 0)
+        if (fnmatch(PATH_OF("%s/%s", folders[i], name), path, FNM_PATHNAME) == 0)
             return true;
     }
     return false;

@@ -14,10 +14,10 @@
 
 static bool store(struct backend *lx, const struct vi_id *uuid, const struct guest_own *o)
 {
-    char id[VI_UUID_TEXT], text[GUEST_OWN_TEXT];
+    char text[GUEST_OWN_TEXT];
 
     guest_own_format(o, text);
-    if (uuid ? backend_xs_write(lx, text, BACKEND_OWN "/%s", vi_uuid_format(uuid, id))
+    if (uuid ? backend_xs_write(lx, text, BACKEND_OWN "/%s", UUID_TEXT_OF(uuid))
              : backend_xs_write(lx, text, DOM0_NODE))
         return true;
     vi_log(VI_LOG_WARN, "xen",
@@ -96,8 +96,7 @@ void backend_own_built(const struct backend_op *op, uint64_t own_kb)
 
 void backend_own_forget(struct backend *lx, const struct vi_id *uuid)
 {
-    char id[VI_UUID_TEXT];
-    (void)backend_xs_write(lx, NULL, BACKEND_OWN "/%s", vi_uuid_format(uuid, id));
+    (void)backend_xs_write(lx, NULL, BACKEND_OWN "/%s", UUID_TEXT_OF(uuid));
 }
 
 /* ---- dom0 */

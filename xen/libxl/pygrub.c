@@ -30,11 +30,10 @@ static int loop_over(int file)
     struct loop_config c = {.fd = (unsigned)file,
                             .info.lo_flags = LO_FLAGS_READ_ONLY | LO_FLAGS_AUTOCLEAR};
     int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
-    char path[32];
 
     for (int i = 0; control >= 0 && i < LOOP_TRIES; i++) { /* others take free numbers, too */
-        snprintf(path, sizeof path, "/dev/loop%d", ioctl(control, LOOP_CTL_GET_FREE));
-        int loop = open(path, O_RDONLY); /* pygrub inherits it, so it lasts as long */
+        int loop = open(PATH_OF("/dev/loop%d", ioctl(control, LOOP_CTL_GET_FREE)),
+                        O_RDONLY); /* pygrub inherits it, so it lasts as long */
         if (loop < 0 || ioctl(loop, LOOP_CONFIGURE, &c) == 0)
             return loop;
         close(loop);

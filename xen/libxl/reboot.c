@@ -17,7 +17,6 @@
  * file and continues. A file from an earlier boot of the host is removed, because the guest ended
  * with that boot. Disks that migrate are kept by their ids (kept_disks.h), because another disk may
  * be at the same path later. */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -27,6 +26,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/system/folder.h"
 #include "xen/libxl/internal.h"
 
 #define ATTEMPTS 12 /* attempts that libxl refuses before the guest is given up */
@@ -48,11 +48,11 @@ static bool boot_text(char out[40])
 
 static bool kept_path(const struct backend *lx, const struct vi_id *uuid, char *out, size_t cap)
 {
-    char boot[40], text[VI_UUID_TEXT];
+    char boot[40];
     if (!lx->state_folder || !boot_text(boot))
         return false;
-    return snprintf(out, cap, "%s/" FILE_PREFIX "%s.%s", lx->state_folder,
-                    vi_uuid_format(uuid, text), boot) < (int)cap;
+    return snprintf(out, cap, "%s/" FILE_PREFIX "%s.%s", lx->state_folder, UUID_TEXT_OF(uuid),
+                    boot) < (int)cap;
 }
 
 /* Writes and syncs the file before the guest is destroyed. If this fails, the reboot goes on
@@ -393,16 +393,6 @@ void backend_act(struct backend *lx, struct backend_dom *dom)
 
 /* ---- after a restart of the agent */
 
-static char *read_whole(const char *path)
-{
-    char *text = malloc(CONFIG_MAX);
-
-    if (text && file_read_text(path, text, CONFIG_MAX) && text[0])
-        return text;
-    free(text);
-    return NULL;
-}
-
 /* Continues the reboot from its file. Ends the one that the first scan has queued, whose
  * configuration lacks the devices that were destroyed already. */
 static void take_over(struct backend_op *op)
@@ -446,7 +436,7 @@ static void go_on_with(struct backend_op *op, const struct backend_dom *dom)
 
 static void go_on(struct backend *lx, const char *path, const struct vi_id *uuid)
 {
-    char *text = read_whole(path);
+    char *text = file_load(path, CONFIG_MAX, &(size_t){0});
     const char *json;
     struct backend_op *op = text ? backend_op_new(lx, create) : NULL;
     struct backend_dom *half = NULL;
@@ -491,28 +481,21 @@ out:
 
 void backend_reboot_leftovers(struct backend *lx)
 {
-    char boot[40], path[512];
-    struct dirent *e;
-    DIR *dir = lx->state_folder ? opendir(lx->state_folder) : NULL;
-    size_t prefix = strlen(FILE_PREFIX), uuid_len = VI_UUID_TEXT - 1;
+    const size_t prefix = strlen(FILE_PREFIX), uuid_len = VI_UUID_TEXT - 1;
+    char boot[40], text[VI_UUID_TEXT] = "";
+    struct vi_id uuid;
+    if (!lx->state_folder || !boot_text(boot))
+        return;
 
-    if (!dir || !boot_text(boot))
-        goto out;
-    while ((e = readdir(dir))) {
-        struct vi_id uuid;
-        char text[VI_UUID_TEXT];
-        if (strncmp(e->d_name, FILE_PREFIX, prefix) != 0 ||
-            strlen(e->d_name) < prefix + uuid_len + 1 ||
-            snprintf(path, sizeof path, "%s/%s", lx->state_folder, e->d_name) >= (int)sizeof path)
+    EACH_NAME (f, lx->state_folder) {
+        if (strncmp(f.name, FILE_PREFIX, prefix) != 0 || strlen(f.name) < prefix + uuid_len + 1)
             continue;
-        memcpy(text, e->d_name + prefix, uuid_len);
-        text[uuid_len] = '\0';
-        if (strcmp(e->d_name + prefix + uuid_len + 1, boot) != 0 || vi_id_parse(&uuid, text))
+
+        const char *path = PATH_OF("%s/%s", lx->state_folder, f.name);
+        memcpy(text, f.name + prefix, uuid_len);
+        if (strcmp(f.name + prefix + uuid_len + 1, boot) != 0 || vi_id_parse(&uuid, text))
             unlink(path);
         else
             go_on(lx, path, &uuid);
     }
-out:
-    if (dir)
-        closedir(dir);
 }

@@ -14,8 +14,7 @@
 
 void backend_slow_recall(struct backend *lx, struct backend_dom *dom)
 {
-    char uuid[VI_UUID_TEXT];
-    char *text = backend_xs_read(lx, NOTE_NODE, vi_uuid_format(&dom->uuid, uuid));
+    char *text = backend_xs_read(lx, NOTE_NODE, UUID_TEXT_OF(&dom->uuid));
     uint64_t own, slowed;
 
     if (text && guest_pair_parse(text, &own, &slowed) == 0) {
@@ -27,10 +26,10 @@ void backend_slow_recall(struct backend *lx, struct backend_dom *dom)
 
 static bool note(struct backend *lx, struct backend_dom *dom, uint32_t own, uint32_t slowed)
 {
-    char uuid[VI_UUID_TEXT], text[32];
+    char text[32];
 
     snprintf(text, sizeof text, "%u %u", own, slowed);
-    if (!backend_xs_write(lx, text, NOTE_NODE, vi_uuid_format(&dom->uuid, uuid)))
+    if (!backend_xs_write(lx, text, NOTE_NODE, UUID_TEXT_OF(&dom->uuid)))
         return false;
     dom->own_cap = own;
     dom->slowed = slowed;
@@ -101,7 +100,6 @@ void backend_unslow(struct backend *lx, struct backend_dom *dom)
     libxl_dominfo info;
     enum hv_guest_state state;
     enum hv_reason reason;
-    char uuid[VI_UUID_TEXT];
     int own;
 
     if (!dom->slowed || dom->parked || backend_lookup(lx, dom->domid, &dom->uuid, &info))
@@ -117,7 +115,7 @@ void backend_unslow(struct backend *lx, struct backend_dom *dom)
     if (state == HV_SHUTDOWN || state == HV_PAUSED)
         return;
     dom->slowed = 0;
-    (void)backend_xs_write(lx, NULL, NOTE_NODE, vi_uuid_format(&dom->uuid, uuid));
+    (void)backend_xs_write(lx, NULL, NOTE_NODE, UUID_TEXT_OF(&dom->uuid));
 }
 
 /* ---- parking ---- */

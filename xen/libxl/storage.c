@@ -1,7 +1,6 @@
 /* See storage.h. */
 #include "xen/libxl/storage.h"
 
-#include <dirent.h>
 #include <fnmatch.h>
 #include <limits.h>
 #include <mntent.h>
@@ -9,6 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 
 #define LAYERS_MOST 6 /* of devices on devices, such as LVM on multipath on iSCSI */
 
@@ -53,11 +55,6 @@ static const char *name_of(const struct kind *k, const char *text)
     return k->name;
 }
 
-static bool join(char out[PATH_MAX], const char *a, const char *b, const char *c)
-{
-    return snprintf(out, PATH_MAX, "%s%s%s", a, b, c) < PATH_MAX;
-}
-
 /* A file is on the file system with the longest mount point that its path begins with. */
 static const char *of_file(const char *root, const char *path)
 {
@@ -65,7 +62,7 @@ static const char *of_file(const char *root, const char *path)
     const char *name = NULL;
     size_t longest = 0;
     struct mntent m;
-    FILE *f = join(text, root, "/proc/", "mounts") ? setmntent(text, "re") : NULL;
+    FILE *f = setmntent(PATH_OF("%s/proc/mounts", root), "re");
 
     if (!f)
         return NULL;
@@ -83,34 +80,26 @@ static const char *of_file(const char *root, const char *path)
 /* A device is shared if any device below it is. `device` is the kernel's name, such as dm-3. */
 static const char *of_device(const char *root, const char *device, unsigned layer)
 {
-    char path[PATH_MAX], place[PATH_MAX];
-    const struct dirent *e;
-    const char *name;
-    DIR *below;
-
-    if (layer > LAYERS_MOST || !join(path, root, "/sys/class/block/", device) ||
-        !realpath(path, place))
+    char place[PATH_MAX];
+    if (layer > LAYERS_MOST || !realpath(PATH_OF("%s/sys/class/block/%s", root, device), place))
         return NULL;
-    name = name_of(connected, place);
-    if (name || !join(path, place, "/", "slaves") || !(below = opendir(path)))
-        return name;
-    while (!name && (e = readdir(below)))
-        if (e->d_name[0] != '.')
-            name = of_device(root, e->d_name, layer + 1);
-    closedir(below);
+
+    const char *name = name_of(connected, place);
+    EACH_NAME (below, PATH_OF("%s/slaves", place))
+        name = name ? name : of_device(root, below.name, layer + 1);
     return name;
 }
 
 const char *storage_shared(const char *root, const char *path)
 {
-    char whole[PATH_MAX], node[PATH_MAX];
+    char node[PATH_MAX];
     const char *name = NULL;
 
     if (path[0] != '/')
         return name_of(targets, path);
     if (strncmp(path, "/dev/", strlen("/dev/")) != 0)
         return of_file(root, path);
-    if (join(whole, root, path, "") && realpath(whole, node))
+    if (realpath(PATH_OF("%s%s", root, path), node))
         name = of_device(root, strrchr(node, '/') + 1, 0);
     return name ? name : name_of(named, path);
 }

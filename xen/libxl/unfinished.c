@@ -10,20 +10,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
-#define NOTES     "/tool/violin/unfinished"
-#define NOTE_PATH (sizeof NOTES + VI_UUID_TEXT)
-#define NOTE_MAX  24
-#define BUILD     "build"
-#define DESTROY   "destroy"
+#define NOTES    "/tool/violin/unfinished"
+#define NOTE_MAX 24
+#define BUILD    "build"
+#define DESTROY  "destroy"
 
-static void note_path(const struct vi_id *uuid, char out[NOTE_PATH])
-{
-    char text[VI_UUID_TEXT];
-    snprintf(out, NOTE_PATH, NOTES "/%s", vi_uuid_format(uuid, text));
-}
+#define NOTE_OF(uuid) PATH_OF(NOTES "/%s", UUID_TEXT_OF(uuid))
 
 static const char *note_text(const char *work, uint32_t domid, char out[NOTE_MAX])
 {
@@ -33,9 +29,7 @@ static const char *note_text(const char *work, uint32_t domid, char out[NOTE_MAX
 
 static void note(struct backend_op *op, const char *text)
 {
-    char path[NOTE_PATH];
-
-    note_path(&op->uuid, path);
+    const char *path = NOTE_OF(&op->uuid);
     op->noted = true;
     if (!backend_xs_write(op->lx, text, "%s", path))
         vi_log(VI_LOG_WARN, "xen",
@@ -108,7 +102,7 @@ static bool is_unfinished(struct backend *lx, const libxl_dominfo *info, const c
 /* Gives the unfinished domain with this UUID. If there is none, its note is removed. */
 static bool find(struct backend *lx, const struct vi_id *uuid, uint32_t *domid)
 {
-    char path[NOTE_PATH], *noted;
+    char *noted;
     bool found = false;
     unsigned len;
     int n = 0;
@@ -116,7 +110,7 @@ static bool find(struct backend *lx, const struct vi_id *uuid, uint32_t *domid)
 
     if (!info)
         return false;
-    note_path(uuid, path);
+    const char *path = NOTE_OF(uuid);
     noted = backend_xs_value(lx, path, &len);
     for (int i = 0; noted && i < n && !found; i++) {
         *domid = info[i].domid;

@@ -106,9 +106,9 @@ static int open_screen(struct backend_op *op, char *why, size_t cap)
 {
     pid_t pid = device_model(op->lx, op->domid);
     int port = read_number(op->lx, op->domid, "console/vnc-port");
-    char path[sizeof VNC_SOCKETS + VI_ID_TEXT], uuid[VI_ID_TEXT];
+    char path[sizeof VNC_SOCKETS + VI_ID_TEXT];
 
-    snprintf(path, sizeof path, VNC_SOCKETS "%s", vi_id_format(&op->uuid, uuid));
+    snprintf(path, sizeof path, VNC_SOCKETS "%s", ID_TEXT_OF(&op->uuid));
     if (pid)
         return vnc_connect(pid, port, path, why, cap);
 

@@ -1,7 +1,6 @@
 /* See vnc.h. */
 #include "xen/libxl/vnc.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -16,6 +15,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 #include "xen/hypervisor.h"
 
 union address {
@@ -44,28 +44,19 @@ static bool listens(int fd, int port, const char *path, union address *at)
 
 static bool find_listener(pid_t pid, int port, const char *path, union address *at)
 {
-    char files[32];
-    const struct dirent *e;
+    int process = (int)syscall(SYS_pidfd_open, pid, 0);
     bool found = false;
 
-    snprintf(files, sizeof files, "/proc/%d/fd", (int)pid);
-    DIR *folder = opendir(files);
-    int process = (int)syscall(SYS_pidfd_open, pid, 0);
-    while (folder && process >= 0 && !found && (e = readdir(folder))) {
+    EACH_NAME (file, PATH_OF("/proc/%d/fd", (int)pid)) {
         char target[sizeof "socket:"] = "";
-        if (readlinkat(dirfd(folder), e->d_name, target, sizeof target - 1) < 0 ||
+        if (found || readlinkat(dirfd(file.dir), file.name, target, sizeof target - 1) < 0 ||
             strcmp(target, "socket:") != 0)
             continue;
 
-        int copy = (int)syscall(SYS_pidfd_getfd, process, (int)strtol(e->d_name, NULL, 10), 0);
-        if (copy < 0)
-            continue;
-        found = listens(copy, port, path, at);
-        close(copy);
+        int copy = (int)syscall(SYS_pidfd_getfd, process, atoi(file.name), 0);
+        found = copy >= 0 && listens(copy, port, path, at);
+        file_close(copy);
     }
-
-    if (folder)
-        closedir(folder);
     file_close(process);
     return found;
 }

@@ -5,13 +5,13 @@
  * libxl's own belongs to its context, and events were missed. The supervisor starts another agent,
  * which finds everything anew. */
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "xen/libxl/internal.h"
 #include "xen/xenstore_list.h"
 
@@ -61,22 +61,16 @@ char *backend_xs_read(struct backend *lx, const char *fmt, ...)
 {
     char path[PATH_SIZE];
     unsigned len;
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(path, sizeof path, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(path, sizeof path, fmt);
     return backend_xs_value(lx, path, &len);
 }
 
 bool backend_xs_write(struct backend *lx, const char *text, const char *fmt, ...)
 {
     char path[PATH_SIZE];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(path, sizeof path, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(path, sizeof path, fmt);
 
     bool done = text ? xs_write(lx->xs, XBT_NULL, path, text, (unsigned)strlen(text))
                      : xs_rm(lx->xs, XBT_NULL, path);

@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <unistd.h>
+
+#include "peer/base/clock.h"
 
 #define ANSWER         256
 #define SETTINGS       16384
@@ -110,13 +112,12 @@ int shared_drbd_check(struct shared_work *w, unsigned minor, uint64_t *generatio
 
 int shared_drbd_promote(struct shared_work *w, unsigned minor, bool primary)
 {
-    const struct timespec pause = {.tv_nsec = DEMOTE_WAIT_MS * 1000000L};
     char resource[ANSWER], answer[ANSWER];
     int err = ask_device(w, "sh-resource", minor, resource);
 
     if (err || primary)
         return err ? err : ask(w, "primary", resource, answer);
     for (unsigned i = 1; (err = ask(w, "secondary", resource, answer)) && i < DEMOTE_TRIES; i++)
-        nanosleep(&pause, NULL);
+        usleep(DEMOTE_WAIT_MS * VI_MSEC);
     return err;
 }

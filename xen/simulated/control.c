@@ -5,18 +5,16 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/index/lists.h"
 #include "peer/base/mac.h"
+#include "peer/base/system/local.h"
 #include "peer/base/text.h"
 #include "xen/simulated/memory.h"
 #include "xen/start_rules.h"
@@ -78,13 +76,10 @@ static void say(struct connection *c, const char *fmt, ...) __attribute__((forma
 
 static void say(struct connection *c, const char *fmt, ...)
 {
-    va_list ap;
     char *text = malloc(SIM_TEXT_MAX);
     if (!text)
         return;
-    va_start(ap, fmt);
-    vsnprintf(text, SIM_TEXT_MAX - 1, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(text, SIM_TEXT_MAX - 1, fmt);
     strcat(text, "\n");
     send_text(c, text);
 }
@@ -181,7 +176,7 @@ static bool find_disk(struct sim *s, const char *name, struct vi_id *id, char *w
 static bool name_disks(struct sim *s, const char *line, char *out, size_t cap, char *why,
                        size_t why_size)
 {
-    char copy[SIM_TEXT_MAX], *save = NULL, id_text[VI_ID_TEXT], name[DISK_PATH];
+    char copy[SIM_TEXT_MAX], *save = NULL, name[DISK_PATH];
     bool good = true;
 
     snprintf(copy, sizeof copy, "%s", line);
@@ -193,7 +188,7 @@ static bool name_disks(struct sim *s, const char *line, char *out, size_t cap, c
 
         snprintf(name, sizeof name, "%.*s", (int)n, value);
         if (n && find_disk(s, name, &id, why, why_size))
-            good = vi_text_add(out, cap, "disk=%s%s ", vi_id_format(&id, id_text), value + n);
+            good = vi_text_add(out, cap, "disk=%s%s ", ID_TEXT_OF(&id), value + n);
         else
             good = name[0] != '/' && vi_text_add(out, cap, "%s ", w);
     }
@@ -271,7 +266,7 @@ static void do_list(struct sim *s, struct connection *c)
 {
     unsigned n = sim_model_count(s->model);
     size_t cap = 16 + (size_t)n * LIST_ITEM, at;
-    char *text = malloc(cap), uuid[VI_UUID_TEXT];
+    char *text = malloc(cap);
     if (!text)
         return;
     at = (size_t)snprintf(text, cap, "ok");
@@ -285,7 +280,7 @@ static void do_list(struct sim *s, struct connection *c)
             " target=%" PRIu64 " maxmem=%" PRIu64 " used=%" PRIu64 " cpu=%.0f weight=%" PRIu32
             " cap=%" PRIu32 " slowed=%" PRIu32 " parked=%" PRIu32 " cpu_ms=%" PRIu64
             " steal_ms=%" PRIu64 " kills=%" PRIu64 " spread=%u mac=%s bridge=%s",
-            i ? ";" : "", g->cfg.name, vi_uuid_format(&g->cfg.uuid, uuid), g->domid,
+            i ? ";" : "", g->cfg.name, UUID_TEXT_OF(&g->cfg.uuid), g->domid,
             hv_state_name(g->state), g->incoming, g->current_kb / 1024, g->target_kb / 1024,
             g->cfg.max_kb / 1024, g->cfg.load.used_kb / 1024, g->cfg.load.cpu, g->cfg.weight,
             g->cfg.cap, g->slowed, g->parked, g->cpu_time_ns / 1000000, g->steal_ns / 1000000,
@@ -341,9 +336,8 @@ static void do_offer(struct connection *c, const struct sim_guest *g)
 /* As `xl mem-set`, which Violin can't prevent. */
 static void do_mem_set(struct sim *s, struct connection *c, struct sim_guest *g, const char *rest)
 {
-    char *end;
-    unsigned long long mib = strtoull(rest, &end, 10);
-    if (end == rest || *end || mib * 1024 < SIM_GUEST_MIN_KB || mib > g->cfg.max_kb / 1024) {
+    uint64_t mib;
+    if (!vi_text_number(rest, g->cfg.max_kb / 1024, &mib) || mib * 1024 < SIM_GUEST_MIN_KB) {
         say(c, "error %.32s: not in this guest's range of MiB", rest);
         return;
     }
@@ -355,9 +349,8 @@ static void do_mem_set(struct sim *s, struct connection *c, struct sim_guest *g,
 /* As `xl sched-credit2 -w`. */
 static void do_weight(struct sim *s, struct connection *c, struct sim_guest *g, const char *rest)
 {
-    char *end;
-    unsigned long weight = strtoul(rest, &end, 10);
-    if (*end || weight < 1 || weight > HV_WEIGHT_MAX) {
+    uint64_t weight;
+    if (!vi_text_number(rest, HV_WEIGHT_MAX, &weight) || !weight) {
         say(c, "error %.32s: not a weight from 1 to %d", rest, HV_WEIGHT_MAX);
         return;
     }
@@ -390,11 +383,6 @@ static void do_reboot_host(struct sim *s, struct connection *c)
     say(c, "ok");
 }
 
-static void ignore_outcome(void *arg, int err, const char *detail)
-{
-    (void)arg, (void)err, (void)detail;
-}
-
 /* A volume that Violin can't move. */
 static int attach_local(struct sim *s, struct sim_guest *g, const char *path, const char *vdev)
 {
@@ -422,8 +410,8 @@ static int plug_disk(struct sim *s, struct sim_guest *g, bool attaches, const ch
     if (!s->disks || !find_disk(s, name, &id, why, sizeof why))
         return attaches && name[0] == '/' ? attach_local(s, g, name, vdev) : VI_ENOTFOUND;
 
-    int err = attaches ? h->ops->attach(h, g->domid, &g->cfg.uuid, &id, vdev, ignore_outcome, NULL)
-                       : h->ops->detach(h, g->domid, &g->cfg.uuid, &id, ignore_outcome, NULL);
+    int err = attaches ? h->ops->attach(h, g->domid, &g->cfg.uuid, &id, vdev, hv_ignore, NULL)
+                       : h->ops->detach(h, g->domid, &g->cfg.uuid, &id, hv_ignore, NULL);
 
     /* As under Xen, the disk is listed as one that its guest uses directly. */
     if (!err && attaches && name[0] == '/')
@@ -643,22 +631,16 @@ static void on_connection(uv_stream_t *listener, int status)
 
 struct sim_control *sim_control_open(struct sim *s, char *why, size_t why_size)
 {
-    struct sockaddr_un sa = {.sun_family = AF_UNIX};
-    char path[256];
+    /* A socket that is there was a dead agent's: the agent's lock excludes a living one. */
+    const char *path = PATH_OF("%s/sim.sock", s->dir);
     struct sim_control *k = calloc(1, sizeof *k);
-    snprintf(path, sizeof path, "%s/sim.sock", s->dir);
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (!k || fd < 0 || strlen(path) >= sizeof sa.sun_path) {
-        snprintf(why, why_size, "%s: can't make the socket; use a shorter simulated-dir", path);
-        goto fail;
+    int fd = k ? local_listen(path, SOCK_STREAM | SOCK_NONBLOCK, CONNECTIONS_MAX) : -1;
+    if (fd < 0) {
+        snprintf(why, why_size, "%s: %s; check simulated-dir", path, strerror(errno));
+        free(k);
+        return NULL;
     }
-    memcpy(sa.sun_path, path, strlen(path));
-    unlink(path); /* a dead agent's socket; the agent's lock excludes a living one */
-    if (fchmod(fd, 0600) || bind(fd, (struct sockaddr *)&sa, sizeof sa) ||
-        listen(fd, CONNECTIONS_MAX)) {
-        snprintf(why, why_size, "%s: %s", path, strerror(errno));
-        goto fail;
-    }
+
     k->sim = s;
     uv_pipe_init(s->loop, &k->listener, 0);
     k->listener.data = k;
@@ -666,11 +648,6 @@ struct sim_control *sim_control_open(struct sim *s, char *why, size_t why_size)
     uv_pipe_open(&k->listener, fd);
     uv_listen((uv_stream_t *)&k->listener, CONNECTIONS_MAX, on_connection);
     return k;
-fail:
-    if (fd >= 0)
-        close(fd);
-    free(k);
-    return NULL;
 }
 
 static void listener_closed(uv_handle_t *h)

@@ -60,7 +60,7 @@ int sim_op_can_create(struct hypervisor *h, const struct hv_description *d, hv_d
 static int judge_as_libxl(const struct sim *s, const struct hv_description *d, char *why,
                           size_t cap)
 {
-    char path[sizeof s->dir + sizeof "/create.fault"], line[64];
+    char line[64];
     struct hv_description judged = *d;
     struct start_fault fault;
 
@@ -70,8 +70,7 @@ static int judge_as_libxl(const struct sim *s, const struct hv_description *d, c
     if (!start_rules_hold(&judged, &fault))
         return vi_fail(VI_EREFUSED, why, cap, "libxl: %.150s", fault.text);
 
-    snprintf(path, sizeof path, "%s/create.fault", s->dir);
-    if (file_read_line(path, line, sizeof line) &&
+    if (file_read_line(PATH_OF("%s/create.fault", s->dir), line, sizeof line) &&
         (!strcmp(line, "all") || hv_option(d->options, line)))
         return vi_fail(VI_EREFUSED, why, cap, "libxl: create.fault has `%s`", line);
     return 0;

@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +21,7 @@
 #include <unistd.h>
 
 #include "peer/base/bytes.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/host/verify/host_verify.h"
 #include "xen/disks/store/store.h"
@@ -99,13 +101,8 @@ static void settle(struct sim_disk *d, uint32_t block)
     save_entry(d, block);
 }
 
-static void table_path(const struct sim *s, const struct vi_id *guest, const struct vi_id *disk,
-                       char out[400])
-{
-    char uuid[VI_UUID_TEXT], id[VI_ID_TEXT];
-    snprintf(out, 400, "%s/guests/%s.%s.writes", s->dir, vi_uuid_format(guest, uuid),
-             vi_id_format(disk, id));
-}
+#define TABLE_PATH(s, guest, disk)                                                                 \
+    PATH_OF("%s/guests/%s.%s.writes", (s)->dir, UUID_TEXT_OF(guest), ID_TEXT_OF(disk))
 
 /* ---- opening */
 
@@ -113,10 +110,9 @@ static void free_disk(struct sim *s, struct sim_disk *d)
 {
     if (d->fd >= 0 && !d->shared)
         disk_host_close_file(s->disks, &d->id, d->fd);
-    else if (d->fd >= 0)
-        close(d->fd);
-    if (d->table_fd >= 0)
-        close(d->table_fd);
+    else
+        file_close(d->fd);
+    file_close(d->table_fd);
     free(d->table);
     free(d);
 }
@@ -162,7 +158,7 @@ static struct sim_disk *open_one(struct sim *s, const struct vi_id *guest,
                                  const struct sim_written *written, int *err, char *why,
                                  size_t why_size)
 {
-    char path[DISK_PATH], table[400];
+    char path[DISK_PATH];
     struct sim_disk *d = calloc(1, sizeof *d);
     struct stat st;
     *err = d ? path_of(s, k, arriving, path, why, why_size) : VI_ENOMEM;
@@ -173,7 +169,7 @@ static struct sim_disk *open_one(struct sim *s, const struct vi_id *guest,
     d->guest = *guest;
     d->id = k->id;
     d->shared = k->shared[0];
-    table_path(s, guest, &k->id, table);
+    const char *table = TABLE_PATH(s, guest, &k->id);
     d->table_fd = -1;
     d->fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
     if (d->fd >= 0 && !d->shared && !disk_store_lock_plain(d->fd)) {
@@ -254,15 +250,13 @@ int sim_disks_there(struct sim *s, const struct hv_description *d, bool arriving
 
 void sim_disks_close(struct sim *s, const struct vi_id *guest, const struct vi_id *disk)
 {
-    char table[400];
     for (struct sim_disk **p = &s->open_disks, *d; (d = *p);) {
         if (!vi_id_equal(&d->guest, guest) || (disk && !vi_id_equal(&d->id, disk))) {
             p = &d->next;
             continue;
         }
         *p = d->next;
-        table_path(s, &d->guest, &d->id, table);
-        unlink(table);
+        unlink(TABLE_PATH(s, &d->guest, &d->id));
         free_disk(s, d);
     }
 }
@@ -354,8 +348,7 @@ void sim_disks_write(struct sim *s)
         }
         follow_growth(s, d);
         d->due += seconds * g->cfg.load.writes / g->cfg.n_disks;
-        if (d->due > AT_ONCE)
-            d->due = AT_ONCE;
+        d->due = fmin(d->due, AT_ONCE);
         for (; d->due >= 1; d->due--)
             write_one(s, d);
     }

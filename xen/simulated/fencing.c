@@ -11,7 +11,6 @@
 #include <net/if.h>
 #include <sched.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,10 +20,10 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/system/netdev.h"
 
-#define LOOK_US   50000
-#define TIMER_ID  1
-#define PATH_SIZE 320
+#define LOOK_US  50000
+#define TIMER_ID 1
 
 struct timer {
     vi_time fires;
@@ -39,18 +38,11 @@ static struct sim *sim_of(struct fencing *f)
 
 /* ---- the watchdog ---------------------------------------------------------------------------- */
 
-static const char *path_of(const char *dir, const char *name, char path[PATH_SIZE])
-{
-    snprintf(path, PATH_SIZE, "%s/%s", dir, name);
-    return path;
-}
-
 /* False: it isn't set in this boot of the host. */
 static bool read_timer(const char *dir, struct timer *t)
 {
-    char path[PATH_SIZE];
     struct vi_id boot_id;
-    int fd = open(path_of(dir, "watchdog", path), O_RDONLY | O_CLOEXEC);
+    int fd = open(PATH_OF("%s/watchdog", dir), O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return false;
     bool whole = read(fd, t, sizeof *t) == (ssize_t)sizeof *t;
@@ -60,27 +52,23 @@ static bool read_timer(const char *dir, struct timer *t)
 
 static int write_timer(const char *dir, const struct timer *t)
 {
-    char path[PATH_SIZE];
-    return file_replace(path_of(dir, "watchdog", path), t, sizeof *t, FILE_PUBLIC);
+    return file_replace(PATH_OF("%s/watchdog", dir), t, sizeof *t, FILE_PUBLIC);
 }
 
 static void remove_veth(const char *uuid)
 {
-    char veth[16];
-    char *argv[] = {"ip", "link", "del", veth, NULL};
-    pid_t pid;
+    char veth[IFNAMSIZ];
+
     snprintf(veth, sizeof veth, "vs-%.8s", uuid);
-    if (if_nametoindex(veth) && !posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ))
-        waitpid(pid, NULL, 0);
+    (void)netdev_remove(veth);
 }
 
 /* Resets the host if its timer is over. No agent has the guests in its memory then. If the timer
  * still runs, it belongs to `next_agent` from now on, unless that is 0; then this returns true. */
 static bool reset_if_due(const char *dir, pid_t next_agent)
 {
-    char path[PATH_SIZE];
     struct timer t;
-    DIR *guests = opendir(path_of(dir, "guests", path));
+    DIR *guests = opendir(PATH_OF("%s/guests", dir));
     if (!guests)
         return false;
     /* A new agent and the former one's watchdog may both come here. */
@@ -90,7 +78,7 @@ static bool reset_if_due(const char *dir, pid_t next_agent)
             if (!unlinkat(dirfd(guests), e->d_name, 0))
                 remove_veth(e->d_name);
         (void)sim_store_new_boot_id(dir, &t.boot_id);
-        unlink(path_of(dir, "watchdog", path));
+        unlink(PATH_OF("%s/watchdog", dir));
         set = false;
     }
     t.agent = next_agent;
@@ -137,7 +125,6 @@ static int start_watching(struct sim *s)
 static int set_watchdog(struct fencing *f, unsigned id, unsigned seconds)
 {
     struct sim *s = sim_of(f);
-    char path[PATH_SIZE];
     struct timer t;
     bool taken = read_timer(s->dir, &t);
     if (id ? id != TIMER_ID || !taken : !seconds)
@@ -145,7 +132,7 @@ static int set_watchdog(struct fencing *f, unsigned id, unsigned seconds)
     if (!id && taken)
         return VI_EFULL;
     if (!seconds)
-        return unlink(path_of(s->dir, "watchdog", path)) ? VI_EIO : TIMER_ID;
+        return unlink(PATH_OF("%s/watchdog", s->dir)) ? VI_EIO : TIMER_ID;
     t = (struct timer){vi_clock_boottime() + seconds * VI_SEC, getpid(), f->boot_id};
     if ((seconds < FENCING_FAR && start_watching(s)) || write_timer(s->dir, &t))
         return VI_EIO;
@@ -184,16 +171,11 @@ static int list_domains(struct fencing *f, struct fencing_domain out[FENCING_DOM
                                                    : VI_EAGAIN;
 }
 
-static void network_followed(void *arg, int err, const char *detail)
-{
-    (void)arg, (void)err, (void)detail;
-}
-
 /* The model changes inside the call. Only the guest's network follows later. */
 static int set_paused(struct fencing *f, const struct fencing_domain *d, bool pause)
 {
     struct hypervisor *h = &sim_of(f)->hv;
-    return (pause ? h->ops->pause : h->ops->unpause)(h, d->domid, &d->uuid, network_followed, NULL);
+    return (pause ? h->ops->pause : h->ops->unpause)(h, d->domid, &d->uuid, hv_ignore, NULL);
 }
 
 struct fencing *fencing_simulated(struct hypervisor *h)

@@ -2,18 +2,19 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "peer/base/file.h"
 #include "xen/simulated/internal.h"
 #include "xen/xl_file.h"
 
 void sim_file_answer(struct sim_job *j)
 {
     const struct sim_guest *g = sim_model_find(j->sim->model, j->domid, &j->uuid);
-    char text[XL_FILE_SIZE] = "", folder[PATH_MAX], why[SIM_DETAIL] = "the guest is gone";
+    char text[XL_FILE_SIZE] = "", why[SIM_DETAIL] = "the guest is gone";
     int err = VI_ENOTFOUND;
 
-    snprintf(folder, sizeof folder, "%s/xen", j->sim->dir);
     if (g)
-        err = xl_file_find(folder, g->cfg.name, &g->cfg.uuid, text, why, sizeof why);
+        err = xl_file_find(PATH_OF("%s/xen", j->sim->dir), g->cfg.name, &g->cfg.uuid, text, why,
+                           sizeof why);
     j->cb.file(j->cb.arg, err, err ? why : "", text);
 }
 

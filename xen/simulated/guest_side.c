@@ -1,12 +1,12 @@
 /* See guest_side.h. */
 #include "xen/simulated/guest_side.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 
 #define LINE_MOST 200
 #define WIDTH     640
@@ -19,11 +19,8 @@
 __attribute__((format(printf, 2, 3))) static bool print(int fd, const char *fmt, ...)
 {
     char text[2 * LINE_MOST];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     return file_send_all(fd, text, strlen(text));
 }
 

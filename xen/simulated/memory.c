@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
+
 #define DUMPS_MAX 16
 #define PATH_SIZE 320
 #define PARTS     64 /* of one writev() */
@@ -64,17 +66,12 @@ static bool map_file(struct mapping *m, const char *path, bool writable, uint64_
 
 static void memory_path(const struct sim *s, const struct vi_id *guest, char out[PATH_SIZE])
 {
-    char uuid[VI_UUID_TEXT];
-
-    snprintf(out, PATH_SIZE, "%s/guests/%s.memory", s->dir, vi_uuid_format(guest, uuid));
+    snprintf(out, PATH_SIZE, "%s/guests/%s.memory", s->dir, UUID_TEXT_OF(guest));
 }
 
 static bool map_dump(const struct sim *s, const char *name, unsigned number, struct mapping *out)
 {
-    char path[PATH_SIZE];
-
-    snprintf(path, sizeof path, "%s/dumps/%s/%u", s->dir, name, number);
-    return map_file(out, path, false, 0);
+    return map_file(out, PATH_OF("%s/dumps/%s/%u", s->dir, name, number), false, 0);
 }
 
 static void unmap_all(uv_work_t *work)

@@ -17,12 +17,11 @@ struct sim_guest *sim_model_of_home(struct sim_model *m, const char *name, const
 struct sim_guest *sim_model_by_name(struct sim_model *m, const char *name)
 {
     struct sim_guest *visitor = NULL;
-    char full[HV_FULL_NAME_MAX];
 
     for (unsigned i = 0; i < sim_model_count(m); i++) {
         struct sim_guest *g = sim_model_at(m, i);
 
-        if (!strcmp(hv_full_name(g->cfg.name, g->cfg.home, full), name))
+        if (!strcmp(FULL_NAME_OF(g->cfg.name, g->cfg.home), name))
             return g;
         if (!visitor && !strcmp(g->cfg.name, name))
             visitor = g;

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "peer/base/mac.h"
+#include "peer/base/system/netdev.h"
 #include "peer/base/text.h"
 
 #define COMMANDS_MAX 4
@@ -145,15 +146,10 @@ static bool has_net(const struct sim_guest *g)
 /* The bridge's MTU, which the guest must use, too. 1500 if it isn't known. */
 static void bridge_mtu(const char *bridge, char out[16])
 {
-    struct ifreq r;
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    memset(&r, 0, sizeof r);
-    snprintf(r.ifr_name, sizeof r.ifr_name, "%.15s", bridge);
-    if (fd < 0 || ioctl(fd, SIOCGIFMTU, &r) || r.ifr_mtu < 68)
-        r.ifr_mtu = 1500;
-    if (fd >= 0)
-        close(fd);
-    snprintf(out, 16, "%d", r.ifr_mtu);
+    struct ifreq r = {0};
+    bool is_known = netdev_ask(bridge, SIOCGIFMTU, &r) && r.ifr_mtu >= 68;
+
+    snprintf(out, 16, "%d", is_known ? r.ifr_mtu : 1500);
 }
 
 int sim_net_create(struct sim_net *n, const struct sim_guest *g, sim_net_done *done, void *arg)
@@ -203,24 +199,6 @@ int sim_net_attach(struct sim_net *n, const struct sim_guest *g, sim_net_done *d
     return 0;
 }
 
-/* A guest that is stopped must not go on answering until a command has started. If this fails, the
- * command does the same. */
-static void set_down_at_once(const char *veth)
-{
-    struct ifreq r;
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return;
-
-    memset(&r, 0, sizeof r);
-    snprintf(r.ifr_name, sizeof r.ifr_name, "%.15s", veth);
-    if (ioctl(fd, SIOCGIFFLAGS, &r) == 0) {
-        r.ifr_flags &= ~IFF_UP;
-        (void)ioctl(fd, SIOCSIFFLAGS, &r);
-    }
-    close(fd);
-}
-
 int sim_net_cut(struct sim_net *n, const struct sim_guest *g, bool to_limbo, sim_net_done *done,
                 void *arg)
 {
@@ -230,7 +208,8 @@ int sim_net_cut(struct sim_net *n, const struct sim_guest *g, bool to_limbo, sim
         return VI_ENOMEM;
     veth_name(g, veth);
     if (has_net(g) && if_nametoindex(veth)) {
-        set_down_at_once(veth);
+        /* A guest that is stopped must not go on answering until the command has started. */
+        (void)netdev_change_flags(veth, 0, IFF_UP);
         WORDS(command(c), "ip", "link", "set", veth, "nomaster", "down");
         if (to_limbo && n->limbo[0])
             WORDS(command(c), "ip", "link", "set", veth, "netns", n->limbo);

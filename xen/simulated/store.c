@@ -1,7 +1,6 @@
 /* The simulated hypervisor's folder. See simulated.h for what is in it. */
 #include "xen/simulated/internal.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +12,7 @@
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/rng.h"
+#include "peer/base/system/folder.h"
 
 #define PATH_SIZE 320
 
@@ -28,22 +28,19 @@ static int read_line(const char *path, char *line, size_t cap)
 
 int sim_store_boot_id(const char *dir, struct vi_id *id)
 {
-    char path[PATH_SIZE], line[64];
-    snprintf(path, sizeof path, "%s/boot_id", dir);
-    int err = read_line(path, line, sizeof line);
+    char line[64];
+    int err = read_line(PATH_OF("%s/boot_id", dir), line, sizeof line);
     return err ? err : vi_id_parse(id, line);
 }
 
 int sim_store_new_boot_id(const char *dir, struct vi_id *id)
 {
-    char path[PATH_SIZE], text[VI_ID_TEXT + 1];
+    char text[VI_ID_TEXT + 1];
     struct vi_rng rng;
     vi_rng_seed_from_kernel(&rng);
     vi_rng_id(&rng, id);
-    snprintf(path, sizeof path, "%s/boot_id", dir);
-    vi_id_format(id, text);
-    strcat(text, "\n");
-    return file_replace(path, text, strlen(text), FILE_PUBLIC);
+    snprintf(text, sizeof text, "%s\n", ID_TEXT_OF(id));
+    return file_replace(PATH_OF("%s/boot_id", dir), text, strlen(text), FILE_PUBLIC);
 }
 
 /* Reads host.conf: words `key=value` on any number of lines. `#` begins a comment. */
@@ -112,8 +109,7 @@ static int read_host(const char *path, struct sim_store_host *out, char *why, si
     }
     fclose(f);
     if (!err && out->host.dom0_kb >= out->host.total_kb) {
-        snprintf(why, why_size, "%s: dom0 must be less than memory", path);
-        err = VI_EINVAL;
+        err = vi_fail(VI_EINVAL, why, why_size, "%s: dom0 must be less than memory", path);
     }
     return err;
 }
@@ -146,16 +142,14 @@ int sim_store_open(const char *dir, struct sim_store_host *out, char *why, size_
 
 void sim_store_load(const char *dir, struct sim_model *m)
 {
-    char path[PATH_SIZE * 2], line[SIM_TEXT_MAX], why[SIM_DETAIL];
-    snprintf(path, sizeof path, "%s/guests", dir);
-    DIR *d = opendir(path);
-    if (!d)
-        return;
-    for (struct dirent *e; (e = readdir(d));) {
+    char line[SIM_TEXT_MAX], why[SIM_DETAIL];
+
+    EACH_NAME (f, PATH_OF("%s/guests", dir)) {
+        const char *path = PATH_OF("%s/guests/%s", dir, f.name);
         struct sim_guest g;
-        if (e->d_name[0] == '.' || strchr(e->d_name, '.'))
+        if (strchr(f.name, '.'))
             continue;
-        snprintf(path, sizeof path, "%s/guests/%s", dir, e->d_name);
+
         sim_text_defaults(&g);
         int err = read_line(path, line, sizeof line);
         if (!err)
@@ -167,52 +161,34 @@ void sim_store_load(const char *dir, struct sim_model *m)
             vi_log(VI_LOG_WARN, "simulated", "%s: not a guest (%s); left alone", path,
                    vi_strerror(err));
     }
-    closedir(d);
 }
 
-static void guest_path(const char *dir, const struct vi_id *uuid, char out[PATH_SIZE])
-{
-    char text[VI_UUID_TEXT];
-    snprintf(out, PATH_SIZE, "%s/guests/%s", dir, vi_uuid_format(uuid, text));
-}
+#define GUEST_PATH(dir, uuid) PATH_OF("%s/guests/%s", dir, UUID_TEXT_OF(uuid))
+#define OFFER_PATH(dir, uuid) PATH_OF("%s/guests/%s.offer", dir, UUID_TEXT_OF(uuid))
 
 int sim_store_save(const char *dir, const struct sim_guest *g)
 {
-    char path[PATH_SIZE], line[SIM_TEXT_MAX];
+    char line[SIM_TEXT_MAX];
     int n = sim_text_write(g, line, sizeof line - 1);
     if (n < 0)
         return n;
     line[n] = '\n';
     line[n + 1] = '\0';
-    guest_path(dir, &g->cfg.uuid, path);
-    return file_replace(path, line, strlen(line), FILE_PUBLIC);
-}
-
-static void offer_path(const char *dir, const struct vi_id *uuid, char out[PATH_SIZE])
-{
-    char text[VI_UUID_TEXT];
-    snprintf(out, PATH_SIZE, "%s/guests/%s.offer", dir, vi_uuid_format(uuid, text));
+    return file_replace(GUEST_PATH(dir, &g->cfg.uuid), line, strlen(line), FILE_PUBLIC);
 }
 
 void sim_store_offer(const char *dir, const struct vi_id *uuid, char text[MEMORY_OFFER_MAX])
 {
-    char path[PATH_SIZE];
-    offer_path(dir, uuid, path);
-    (void)file_read_text(path, text, MEMORY_OFFER_MAX);
+    (void)file_read_text(OFFER_PATH(dir, uuid), text, MEMORY_OFFER_MAX);
 }
 
 int sim_store_save_offer(const char *dir, const struct vi_id *uuid, const char *text)
 {
-    char path[PATH_SIZE];
-    offer_path(dir, uuid, path);
-    return file_replace(path, text, strlen(text), FILE_PUBLIC);
+    return file_replace(OFFER_PATH(dir, uuid), text, strlen(text), FILE_PUBLIC);
 }
 
 void sim_store_remove(const char *dir, const struct vi_id *uuid)
 {
-    char path[PATH_SIZE];
-    guest_path(dir, uuid, path);
-    unlink(path);
-    offer_path(dir, uuid, path);
-    unlink(path);
+    unlink(GUEST_PATH(dir, uuid));
+    unlink(OFFER_PATH(dir, uuid));
 }

@@ -124,15 +124,7 @@ static int read_choice(const char *v, const char *const *names, uint64_t *out)
 
 static int read_number(const char *v, uint64_t max, uint64_t *out)
 {
-    char *end;
-    errno = 0;
-    if (!isdigit((unsigned char)*v))
-        return VI_EINVAL;
-    unsigned long long n = strtoull(v, &end, 10);
-    if (errno || *end || n > max)
-        return VI_EINVAL;
-    *out = n;
-    return 0;
+    return vi_text_number(v, max, out) ? 0 : VI_EINVAL;
 }
 
 /* MiB with a fraction, kept as KiB. */
@@ -184,13 +176,10 @@ static int read_name(const char *v, char *out, size_t cap)
 
 static int read_hash(const char *v, uint8_t hash[HV_HASH_SIZE])
 {
-    int used = 0;
-    if (strlen(v) != 2 * HV_HASH_SIZE)
-        return VI_EINVAL;
-    for (unsigned i = 0; i < HV_HASH_SIZE; i++)
-        if (sscanf(v + 2 * i, "%2hhx%n", &hash[i], &used) != 1 || used != 2)
-            return VI_EINVAL;
-    return 0;
+    return strlen(v) == 2 * HV_HASH_SIZE &&
+                   !sodium_hex2bin(hash, HV_HASH_SIZE, v, strlen(v), NULL, NULL, NULL)
+               ? 0
+               : VI_EINVAL;
 }
 
 static int read_image(const char *v, struct sim_guest_config *c)
@@ -231,14 +220,14 @@ static int read_disk(const char *v, struct sim_guest_config *c)
 static int read_shared(const char *v, struct sim_guest_config *c)
 {
     struct sim_guest_disk k = {0};
-    char target[STORAGE_TARGET], id[VI_ID_TEXT], disk[VI_ID_TEXT + 2 * sizeof k.vdev];
+    char target[STORAGE_TARGET], disk[VI_ID_TEXT + 2 * sizeof k.vdev];
     size_t n = strcspn(v, ":");
 
     snprintf(target, sizeof target, "%.*s", (int)n, v);
     if (!sim_share_disk(&k, target))
         return VI_EINVAL;
 
-    snprintf(disk, sizeof disk, "%s%s", vi_id_format(&k.id, id), v + n);
+    snprintf(disk, sizeof disk, "%s%s", ID_TEXT_OF(&k.id), v + n);
     int err = read_disk(disk, c);
     if (!err)
         strcpy(c->disks[c->n_disks - 1].shared, k.shared);
@@ -388,10 +377,9 @@ int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
 {
     const struct sim_guest_config *c = &g->cfg;
     const struct key *next = keys;
-    char uuid[VI_UUID_TEXT];
     out[0] = '\0';
     add_keys(g, &next, "name", out, cap);
-    vi_text_add(out, cap, " uuid=%s", vi_uuid_format(&c->uuid, uuid));
+    vi_text_add(out, cap, " uuid=%s", UUID_TEXT_OF(&c->uuid));
     add_keys(g, &next, "cap", out, cap);
     for (unsigned i = 0; i < c->n_vifs; i++) {
         vi_text_add(out, cap, " mac=%s", MAC_TEXT_OF(c->vifs[i].mac));
@@ -404,12 +392,10 @@ int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
     for (unsigned i = 0; i < c->n_images; i++)
         add_hash(out, cap, " image=", c->images[i]);
     for (unsigned i = 0; i < c->n_disks; i++) {
-        char id[VI_ID_TEXT];
         if (c->disks[i].shared[0])
             vi_text_add(out, cap, " shared=%s:%s", c->disks[i].shared, c->disks[i].vdev);
         else
-            vi_text_add(out, cap, " disk=%s:%s", vi_id_format(&c->disks[i].id, id),
-                        c->disks[i].vdev);
+            vi_text_add(out, cap, " disk=%s:%s", ID_TEXT_OF(&c->disks[i].id), c->disks[i].vdev);
     }
     add_boot(c, out, cap);
     add_keys(g, &next, "on_crash", out, cap);

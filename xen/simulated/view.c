@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/consoles.h"
 #include "xen/simulated/guest_side.h"
@@ -122,7 +123,6 @@ static int open_view(struct sim_job *j)
 {
     struct sim *s = j->sim;
     const struct sim_guest *g = sim_model_find(s->model, j->domid, &j->uuid);
-    char prefix[sizeof s->dir + sizeof "/xenconsole."];
 
     if (!g || g->state == HV_SUSPENDED)
         return vi_fail(g ? VI_EAGAIN : VI_ENOTFOUND, j->detail, sizeof j->detail,
@@ -132,8 +132,8 @@ static int open_view(struct sim_job *j)
     if (j->view.screen)
         return open_port(s, g, true);
 
-    snprintf(prefix, sizeof prefix, "%s/xenconsole.", s->dir);
-    if (!s->consoles && !(s->consoles = consoles_new(s->loop, prefix, open_tty, s)))
+    if (!s->consoles &&
+        !(s->consoles = consoles_new(s->loop, PATH_OF("%s/xenconsole.", s->dir), open_tty, s)))
         return VI_ENOMEM;
     return consoles_view(s->consoles, g->domid, &j->view.position, j->detail, sizeof j->detail);
 }

@@ -8,17 +8,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/file.h"
-
-#define PATH_SIZE 320
-
-static bool read_number(const char *text, unsigned long least, unsigned long most, uint32_t *out)
-{
-    char *end;
-    unsigned long n = strtoul(text, &end, 10);
-
-    *out = (uint32_t)n;
-    return end != text && !*end && n >= least && n <= most;
-}
+#include "peer/base/text.h"
 
 /* ---- interfaces ---- */
 
@@ -44,10 +34,10 @@ static int network_detach(struct sim *s, struct sim_guest *g, const char *words)
 {
     const struct sim_guest_config was = g->cfg;
     struct sim_guest_config *c = &g->cfg;
-    uint32_t devid;
+    uint64_t devid;
 
     (void)s;
-    if (!read_number(words, 0, SIM_DEVID_MAX, &devid))
+    if (!vi_text_number(words, SIM_DEVID_MAX, &devid))
         return VI_EINVAL;
     if (c->netns[0])
         return VI_EUNSUPPORTED;
@@ -85,25 +75,25 @@ static int pause_guest(struct sim *s, struct sim_guest *g, const char *words)
 
 static int vcpu_set(struct sim *s, struct sim_guest *g, const char *words)
 {
-    uint32_t online;
+    uint64_t online;
 
     (void)s;
-    if (!read_number(words, 1, g->cfg.vcpus, &online))
+    if (!vi_text_number(words, g->cfg.vcpus, &online) || !online)
         return VI_EINVAL;
 
-    g->offline_vcpus = g->cfg.vcpus - online;
+    g->offline_vcpus = g->cfg.vcpus - (uint32_t)online;
     return 0;
 }
 
 static int config_update(struct sim *s, struct sim_guest *g, const char *words)
 {
-    uint32_t mib;
+    uint64_t mib;
 
     (void)s;
-    if (!read_number(words, g->cfg.memory_kb >> 10, 1 << 20, &mib))
+    if (!vi_text_number(words, 1 << 20, &mib) || mib < g->cfg.memory_kb >> 10)
         return VI_EINVAL;
 
-    g->updated_mib = mib;
+    g->updated_mib = (uint32_t)mib;
     return 0;
 }
 
@@ -125,17 +115,13 @@ void sim_xl_reboots(struct sim *s, struct sim_guest *g)
 
 /* ---- save and restore ---- */
 
-static const char *saved_path(const struct sim *s, const char *name, char out[PATH_SIZE])
-{
-    snprintf(out, PATH_SIZE, "%s/%.64s.save", s->dir, name);
-    return out;
-}
+#define SAVED_PATH(s, name) PATH_OF("%s/%.64s.save", (s)->dir, name)
 
 static int save(struct sim *s, struct sim_guest *g)
 {
-    char path[PATH_SIZE], line[SIM_TEXT_MAX];
+    char line[SIM_TEXT_MAX];
     int len = g->state == HV_RUNNING ? sim_text_write(g, line, sizeof line) : VI_ESTATE;
-    int err = len < 0 ? len : file_replace(saved_path(s, g->cfg.name, path), line, (size_t)len, 0);
+    int err = len < 0 ? len : file_replace(SAVED_PATH(s, g->cfg.name), line, (size_t)len, 0);
 
     if (!err)
         sim_drop(s, g);
@@ -144,8 +130,9 @@ static int save(struct sim *s, struct sim_guest *g)
 
 int sim_xl_take_saved(struct sim *s, const char *name, struct sim_guest *out)
 {
-    char path[PATH_SIZE], line[SIM_TEXT_MAX], why[SIM_DETAIL];
-    if (!sim_name_ok(name) || !file_read_text(saved_path(s, name, path), line, sizeof line))
+    const char *path = SAVED_PATH(s, name);
+    char line[SIM_TEXT_MAX], why[SIM_DETAIL];
+    if (!sim_name_ok(name) || !file_read_text(path, line, sizeof line))
         return VI_ENOTFOUND;
 
     unlink(path);

@@ -13,6 +13,8 @@
 #include "deploy/guest/agent/freeze_find.h"
 #include "peer/base/amount.h"
 #include "peer/base/array.h"
+#include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 
 #define BLOCK_DEVICES "/sys/dev/block"
 #define LAYERS_MOST   16
@@ -20,11 +22,7 @@
 /* Each has a directory in /sys/fs, with an entry for each of its file systems. */
 static const char *const drivers[] = {"ext4", "xfs", "f2fs", "btrfs"};
 
-static const char *path_of(dev_t disk, const char *file, char path[PATH_MAX])
-{
-    snprintf(path, PATH_MAX, BLOCK_DEVICES "/%u:%u/%s", major(disk), minor(disk), file);
-    return path;
-}
+#define FILE_OF(disk, file) PATH_OF(BLOCK_DEVICES "/%u:%u/%s", major(disk), minor(disk), file)
 
 /* Returns 0 if there is no such file. */
 static dev_t number_in(const char *path)
@@ -37,35 +35,28 @@ static dev_t number_in(const char *path)
 
 static dev_t disk_named(const char *name)
 {
-    char path[PATH_MAX];
-
-    snprintf(path, sizeof path, "/sys/class/block/%s/dev", name);
-    return number_in(path);
+    return number_in(PATH_OF("/sys/class/block/%s/dev", name));
 }
 
 /* Lists the disks whose names a directory has. Returns how many there are, at most `cap`. */
 static unsigned disks_in(const char *directory, dev_t *disks, unsigned cap)
 {
-    DIR *d = opendir(directory);
     unsigned n = 0;
-    if (!d)
-        return 0;
 
-    for (const struct dirent *e; n < cap && (e = readdir(d));)
-        if ((disks[n] = disk_named(e->d_name)))
+    EACH_NAME (f, directory)
+        if (n < cap && (disks[n] = disk_named(f.name)))
             n++;
-    closedir(d);
     return n;
 }
 
 int disks_node(dev_t disk, char node[PATH_MAX])
 {
-    char link[PATH_MAX], target[PATH_MAX];
+    char target[PATH_MAX];
     struct stat st;
 
     if (!disk || access(BLOCK_DEVICES, F_OK))
         return FIND_UNREACHABLE;
-    if (!realpath(path_of(disk, "", link), target))
+    if (!realpath(FILE_OF(disk, ""), target))
         return errno == ENOENT ? FIND_GONE : FIND_UNREACHABLE;
 
     snprintf(node, PATH_MAX, "/dev%.*s", NAME_MAX + 1, strrchr(target, '/'));
@@ -75,10 +66,9 @@ int disks_node(dev_t disk, char node[PATH_MAX])
 
 bool disks_is_held(dev_t disk)
 {
-    char path[PATH_MAX];
     dev_t holder;
 
-    return disks_in(path_of(disk, "holders", path), &holder, 1) > 0;
+    return disks_in(FILE_OF(disk, "holders"), &holder, 1) > 0;
 }
 
 /* ---- what a disk is built on ---- */
@@ -99,18 +89,17 @@ static dev_t below_loop(dev_t loop)
 
 static unsigned depth_within(dev_t disk, unsigned layers)
 {
-    char path[PATH_MAX];
     dev_t below[64];
     unsigned depth = 0;
 
     if (!major(disk) || !layers)
         return 0;
-    if (!access(path_of(disk, "partition", path), F_OK))
-        return depth_within(number_in(path_of(disk, "../dev", path)), layers - 1);
+    if (!access(FILE_OF(disk, "partition"), F_OK))
+        return depth_within(number_in(FILE_OF(disk, "../dev")), layers - 1);
     if (major(disk) == LOOP_MAJOR)
         return 1 + depth_within(below_loop(disk), layers - 1);
 
-    for (unsigned i = disks_in(path_of(disk, "slaves", path), below, ARRAY_SIZE(below)); i-- > 0;)
+    for (unsigned i = disks_in(FILE_OF(disk, "slaves"), below, ARRAY_SIZE(below)); i-- > 0;)
         depth = (unsigned)vi_greater(depth, depth_within(below[i], layers - 1));
     return depth;
 }
@@ -133,11 +122,9 @@ bool disks_tells_of(const char *type)
 /* An entry has the name of its disk. Those of btrfs list their disks instead. */
 static void read_live(struct live *fs, const char *name)
 {
-    char path[PATH_MAX];
-
     if (!strcmp(fs->type, "btrfs")) {
-        snprintf(path, sizeof path, "/sys/fs/btrfs/%s/devices", name);
-        fs->n_disks = disks_in(path, fs->disk, ARRAY_SIZE(fs->disk));
+        fs->n_disks =
+            disks_in(PATH_OF("/sys/fs/btrfs/%s/devices", name), fs->disk, ARRAY_SIZE(fs->disk));
     } else {
         fs->disk[0] = disk_named(name);
         fs->n_disks = fs->disk[0] ? 1 : 0;
@@ -146,21 +133,13 @@ static void read_live(struct live *fs, const char *name)
 
 void disks_each_live(void (*visit)(const struct live *fs, void *arg), void *arg)
 {
-    char path[PATH_MAX];
-
     for (size_t i = 0; i < ARRAY_SIZE(drivers); i++) {
         struct live fs = {.type = drivers[i]};
 
-        snprintf(path, sizeof path, "/sys/fs/%s", drivers[i]);
-        DIR *d = opendir(path);
-        if (!d)
-            continue;
-
-        for (const struct dirent *e; (e = readdir(d));) {
-            read_live(&fs, e->d_name);
+        EACH_NAME (f, PATH_OF("/sys/fs/%s", drivers[i])) {
+            read_live(&fs, f.name);
             if (fs.n_disks)
                 visit(&fs, arg);
         }
-        closedir(d);
     }
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "deploy/guest/agent/freeze_find.h"
+#include "peer/base/file.h"
 
 /* ---- opening by a mount ---- */
 
@@ -27,10 +28,7 @@ static bool is_in_mount(int place, const struct stat *st, const struct table *t)
 /* `place` is of the kind O_PATH, which takes no ioctl. */
 static int open_place(int place)
 {
-    char path[64];
-
-    snprintf(path, sizeof path, "/proc/self/fd/%d", place);
-    return open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    return open(PATH_OF_FD(place), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 }
 
 /* An open file makes `umount` fail, unless it is in a private copy of the mount. Linux before 5.2

@@ -1,21 +1,18 @@
 /* The agent's log. Its reader may itself be waiting for memory, so a line is lost rather than
  * waited for. */
 #include <poll.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "deploy/guest/agent/agent.h"
+#include "peer/base/text.h"
 
 void agent_log(const char *format, ...)
 {
     struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
     char line[2 * SETTING_MAX];
-    va_list args;
 
-    va_start(args, format);
-    vsnprintf(line, sizeof line, format, args);
-    va_end(args);
+    VI_FORMAT_ARGUMENTS(line, sizeof line, format);
     if (poll(&out, 1, 0) == 1)
         fprintf(stderr, "violin-report: %s\n", line);
 }

@@ -2,7 +2,6 @@
  * would never get to grow for it. So with `--overcommit`, vm.overcommit_memory is 1 while the
  * guest may grow, unless the administrator has chosen a value. oversized.c deals with what Linux
  * then fails to refuse. */
-#include <dirent.h>
 #include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
@@ -12,6 +11,8 @@
 #include "deploy/guest/agent/agent.h"
 #include "peer/base/amount.h"
 #include "peer/base/array.h"
+#include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 
 /* A program with a large allocation couldn't even fork without the setting. So it outlasts a
  * migration and a restart of Violin, but not its removal. */
@@ -37,18 +38,11 @@ static bool file_sets(const char *path, char value)
 
 static bool directory_sets(const char *directory, char value)
 {
-    DIR *d = opendir(directory);
-    char path[PATH_MAX];
-    bool sets = false;
-    if (!d)
-        return false;
-
-    for (const struct dirent *e; !sets && (e = readdir(d));) {
-        snprintf(path, sizeof path, "%s/%s", directory, e->d_name);
-        sets = !fnmatch("*.conf", e->d_name, FNM_PERIOD) && file_sets(path, value);
-    }
-    closedir(d);
-    return sets;
+    EACH_NAME (f, directory)
+        if (!fnmatch("*.conf", f.name, FNM_PERIOD) &&
+            file_sets(PATH_OF("%s/%s", directory, f.name), value))
+            return true;
+    return false;
 }
 
 /* The files count as well as writes, because tools skip a write that would change nothing. */

@@ -136,9 +136,7 @@ void cli_disconnect(struct cli_client *c)
     free(c->in);
     c->in = NULL;
     c->in_len = c->in_cap = c->in_used = 0;
-    if (c->fd >= 0)
-        close(c->fd);
-    c->fd = -1;
+    file_close_once(&c->fd);
 }
 
 static int lost(struct cli_client *c, const char *what)

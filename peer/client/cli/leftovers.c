@@ -67,12 +67,12 @@ static int do_leftovers(const struct cli_context *x, struct args *a)
 /* Root doesn't trust a name from the peer's store, and two guests may have the same. */
 static void save_file(const char *folder, struct standalone_file *f)
 {
-    char path[CONFIG_TEXT + HV_NAME_MAX], uuid[VI_UUID_TEXT];
+    char path[CONFIG_TEXT + HV_NAME_MAX];
 
     xl_file_clean(f->name, strlen(f->name));
     snprintf(path, sizeof path, "%s/%s.cfg", folder, f->name);
     if (strchr(f->name, '/') || !access(path, F_OK))
-        snprintf(path, sizeof path, "%s/%s.cfg", folder, vi_uuid_format(&f->uuid, uuid));
+        snprintf(path, sizeof path, "%s/%s.cfg", folder, UUID_TEXT_OF(&f->uuid));
 
     if (f->found.refusal[0])
         printf("%s: no file, because %s\n", f->name, f->found.refusal);

@@ -4,7 +4,6 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <math.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -278,10 +277,7 @@ void cli_line(int indent, const char *fmt, ...)
 {
     int width = cli_columns();
     char line[VALUE];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(line, sizeof line, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(line, sizeof line, fmt);
 
     if (width > indent + WORD_LEAST)
         print_wrapped(line, width, indent, width - indent, true);

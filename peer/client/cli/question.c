@@ -5,12 +5,12 @@
  * which. So input is only read if it is as short as an answer. */
 #include <ctype.h>
 #include <poll.h>
-#include <stdarg.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/client/cli/command.h"
 
 #define GIVE_UP_AFTER_MS 30000
@@ -76,13 +76,10 @@ bool cli_wants(const struct args *a, const char *question)
 int cli_confirm(const struct args *a, const char *fmt, ...)
 {
     char loss[CLI_LOSS_MAX + CLI_TEXT_MAX];
-    va_list words;
     if (a->yes)
         return CLI_OK;
 
-    va_start(words, fmt);
-    vsnprintf(loss, sizeof loss, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(loss, sizeof loss, fmt);
     if (!can_ask(a))
         return cli_fail("%s: add `--yes`", loss);
 

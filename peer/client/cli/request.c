@@ -1,7 +1,6 @@
 /* What the commands share: they check their arguments, call the peer and show its answer. */
 #include <errno.h>
 #include <math.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -25,10 +24,7 @@ static char shortfalls[CLI_LOSS_MAX];
 
 int cli_error(int status, const char *fmt, ...)
 {
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(latest_error.text, sizeof latest_error.text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(latest_error.text, sizeof latest_error.text, fmt);
     fprintf(stderr, "violin: %s\n", latest_error.text);
 
     latest_error.reason = VI_BY_CODE;
@@ -71,11 +67,8 @@ void cli_keep_shortfall(const char *text)
 void cli_falls_short(const char *fmt, ...)
 {
     char text[CLI_LOSS_MAX];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     fflush(stdout);
     fprintf(stderr, "violin: %s\n", text);
     cli_keep_shortfall(text);

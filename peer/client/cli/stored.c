@@ -1,7 +1,6 @@
 /* See stored.h. */
 #include "peer/client/cli/stored.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -12,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 #include "peer/base/text.h"
 #include "peer/common/keys/keys.h"
 
@@ -39,13 +39,11 @@ static int open_and_read(const struct config *c, cli_store_reader *read, void *a
  * link that stands there leads to nothing that is root's. */
 int cli_read_store(const struct config *c, cli_store_reader *read, void *arg)
 {
-    char path[CONFIG_TEXT + 16];
     bool root = geteuid() == 0;
     struct stat st;
     int status;
 
-    snprintf(path, sizeof path, "%s/violin.db", c->state_dir);
-    if (access(path, F_OK))
+    if (access(PATH_OF("%s/violin.db", c->state_dir), F_OK))
         return CLI_OK;
 
     if (root &&
@@ -65,9 +63,8 @@ struct disk_file {
 static struct disk_file file_of(const struct disk_info *k, const char *ending)
 {
     struct disk_file f;
-    char id[VI_ID_TEXT];
 
-    snprintf(f.name, sizeof f.name, "%s%s", vi_id_format(&k->record.id, id), ending);
+    snprintf(f.name, sizeof f.name, "%s%s", ID_TEXT_OF(&k->record.id), ending);
     return f;
 }
 
@@ -102,13 +99,9 @@ static unsigned read_disks(const struct config *c, struct disk_info all[DISKS_MA
     unsigned n = 0;
 
     standalone_disk_folder(c, path);
-    DIR *folder = opendir(path);
-    if (!folder)
-        return 0;
-
-    for (struct dirent *e; n < DISKS_MAX && (e = readdir(folder));)
-        n += vi_text_ending(e->d_name, ".disk") && read_disk(dirfd(folder), e->d_name, &all[n]);
-    closedir(folder);
+    EACH_NAME (f, path)
+        n += n < DISKS_MAX && vi_text_ending(f.name, ".disk") &&
+             read_disk(dirfd(f.dir), f.name, &all[n]);
     return n;
 }
 

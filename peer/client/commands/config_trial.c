@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/client/commands/internal.h"
 #include "peer/root/supervisor/supervisor.h"
 #include "peer/web/web.h"
@@ -27,8 +28,7 @@ static bool can_listen(const struct config *c)
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) ||
         bind(fd, at->ai_addr, at->ai_addrlen))
         err = errno;
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     freeaddrinfo(at);
 
     if (!err || err == EADDRINUSE)

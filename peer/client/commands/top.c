@@ -1,11 +1,12 @@
 /* `violin top`: the domain's hosts and guests, drawn again and again. The first
  * half makes lines of text from the peer's answers; the second half shows them. */
+#include <limits.h>
 #include <math.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/index/lists.h"
 #include "peer/base/text.h"
 #include "peer/client/cli/terminal.h"
 #include "peer/client/commands/internal.h"
@@ -26,7 +27,7 @@ struct top_line {
 };
 struct top_lines {
     struct top_line *line;
-    unsigned n, room;
+    unsigned n;
 };
 
 enum top_sort { TOP_AS_GIVEN, TOP_BY_CPU, TOP_BY_MEMORY, TOP_BY_NAME };
@@ -43,19 +44,13 @@ struct top_picture {
 __attribute__((format(printf, 3, 4))) static void add(struct top_lines *l, enum cli_colour colour,
                                                       const char *fmt, ...)
 {
-    va_list ap;
-    if (l->n == l->room) {
-        unsigned room = l->room ? 2 * l->room : 64;
-        struct top_line *more = realloc(l->line, room * sizeof *more);
-        if (!more)
-            return; /* the picture lacks a line */
-        l->line = more;
-        l->room = room;
-    }
+    struct top_line *all = vi_grown(l->line, l->n, sizeof *all, UINT_MAX);
+    if (!all)
+        return; /* the picture lacks a line */
+
+    l->line = all;
     l->line[l->n].colour = colour;
-    va_start(ap, fmt);
-    vsnprintf(l->line[l->n++].text, TOP_LINE, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(l->line[l->n++].text, TOP_LINE, fmt);
 }
 
 /* ---- a row: a name, a state, two bars with their numbers, and one number more ---- */

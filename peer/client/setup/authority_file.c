@@ -99,8 +99,7 @@ int setup_write_new(const char *path, const uint8_t *data, size_t len)
         setup_fail(errno == EEXIST ? "%s exists, and is not overwritten: choose another name"
                                    : "%s: %s",
                    path, strerror(errno));
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     if (!ok && fd >= 0)
         unlink(path);
     return ok ? 0 : 1;

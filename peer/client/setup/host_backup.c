@@ -14,6 +14,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/store.h"
 #include "peer/common/keys/keys.h"
 #include "peer/client/setup/internal.h"
@@ -30,27 +31,9 @@ static const char *const parts[] = {"key",           "cert",      "authority.pub
 /* Reads a whole file into memory, which the caller frees. */
 static int slurp(const char *path, uint8_t **data, size_t *len)
 {
-    FILE *f = fopen(path, "r");
-    long size = -1;
-    int err = VI_EIO;
-    *data = NULL;
-    if (!f)
-        return errno == ENOENT ? VI_ENOTFOUND : VI_EIO;
-    if (fseek(f, 0, SEEK_END) == 0)
-        size = ftell(f);
-    if (size > (long)ARCHIVE_MOST)
-        err = VI_EFULL;
-    else if (size >= 0 && fseek(f, 0, SEEK_SET) == 0 &&
-             (*data = malloc((size_t)size + 1)) != NULL &&
-             fread(*data, 1, (size_t)size, f) == (size_t)size)
-        err = 0;
-    *len = size > 0 ? (size_t)size : 0;
-    fclose(f);
-    if (err) {
-        free(*data);
-        *data = NULL;
-    }
-    return err;
+    if ((*data = file_load(path, ARCHIVE_MOST, len)))
+        return 0;
+    return errno == ENOENT ? VI_ENOTFOUND : errno == EFBIG ? VI_EFULL : VI_EIO;
 }
 
 /* ---- backup ---- */
@@ -163,13 +146,11 @@ int setup_backup(const struct setup *s, const char *file, const char *passphrase
 
 static int write_all(const struct setup *s, const struct archive *a, char *why, size_t cap)
 {
-    char log[600];
     int err = setup_folder(s, why, cap);
 
     /* SQLite would apply a former store's log to this one. */
-    snprintf(log, sizeof log, "%s/violin.db-wal", s->state_dir);
     if (!err)
-        (void)unlink(log);
+        (void)unlink(PATH_OF("%s/violin.db-wal", s->state_dir));
     /* The certificate comes last: without it, the folder is nobody's. */
     for (unsigned last = 0; last < 2; last++)
         for (unsigned i = 0; i < a->n && !err; i++)

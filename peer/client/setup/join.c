@@ -36,15 +36,10 @@ struct joining {
 /* What is valid for the inviter may not be by this host's clock. */
 static void blame_clock(const char *what, const char *otherwise, char *why, size_t cap)
 {
-    time_t t = (time_t)(vi_clock_wall() / VI_SEC);
-    char now[40] = "";
-    struct tm tm;
-    if (localtime_r(&t, &tm))
-        strftime(now, sizeof now, "%Y-%m-%d %H:%M %Z", &tm);
     snprintf(why, cap,
              "%s by this host's clock, which says %s: correct the clock (`timedatectl set-ntp "
              "true`), or if it is right, %s",
-             what, now, otherwise);
+             what, LOCAL_TIME_OF(vi_clock_wall() / VI_SEC, "%F %R %Z"), otherwise);
 }
 
 /* Sends what the handshake wants to send, and keeps the answer. */
@@ -93,8 +88,7 @@ static void run(struct joining *j, vi_time until, bool others)
     while (!j->answered && !(others && j->no_way) && vi_clock_boottime() < until) {
         vi_time now = vi_clock_boottime(), next = mesh_deadline(j->mesh);
         struct pollfd p = {.fd = j->fd, .events = POLLIN};
-        if (next > until)
-            next = until;
+        next = vi_earlier(next, until);
         if (next > now)
             (void)poll(&p, 1, (int)((next - now) / VI_MSEC + 1));
         receive(j);

@@ -6,7 +6,6 @@
 #include <grp.h>
 #include <pwd.h>
 #include <sodium.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +14,8 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/common/keys/keys.h"
 #include "peer/client/setup/internal.h"
 
@@ -25,10 +26,7 @@ static char latest_error[2048];
 
 int setup_fail(const char *fmt, ...)
 {
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(latest_error, sizeof latest_error, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(latest_error, sizeof latest_error, fmt);
     fprintf(stderr, "violin: %s\n", latest_error);
     return 1;
 }
@@ -113,18 +111,14 @@ bool setup_is_member(const char *state_dir)
 
 bool setup_is_no_member(const char *state_dir)
 {
-    char path[512];
-    return (size_t)snprintf(path, sizeof path, "%s/cert", state_dir) < sizeof path &&
-           access(path, F_OK) < 0 && errno == ENOENT;
+    return access(PATH_OF("%s/cert", state_dir), F_OK) < 0 && errno == ENOENT;
 }
 
 bool setup_peer_runs(const char *run_dir)
 {
-    char path[512];
     bool runs;
     int fd;
-    snprintf(path, sizeof path, "%s/supervisor.lock", run_dir);
-    fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    fd = open(PATH_OF("%s/supervisor.lock", run_dir), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return false;
     runs = flock(fd, LOCK_SH | LOCK_NB) < 0 && errno == EWOULDBLOCK;
@@ -224,7 +218,7 @@ int setup_init(const struct setup *s, const char *domain, const char *host)
 {
     struct identity me;
     uint8_t authority_sk[64];
-    char why[600] = "", id[VI_ID_TEXT];
+    char why[600] = "";
     int err;
     if (!cert_name_ok(domain)) {
         setup_fail("`%s` is not a name for a domain: use 1 to %d letters, digits, '-', '.' and '_'",
@@ -246,7 +240,7 @@ int setup_init(const struct setup *s, const char *domain, const char *host)
         return 0;
 
     printf("Domain %s is made, with this host, %s (%s), as its first member.\n", me.cert.domain,
-           me.cert.host, vi_id_format(&me.id, id));
+           me.cert.host, ID_TEXT_OF(&me.id));
     printf("The domain's secret key is %s/authority. Keep a copy off line: violin authority export "
            "FILE\n",
            s->state_dir);

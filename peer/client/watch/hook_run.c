@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "peer/base/clock.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 
 #define LINES_MOST 50 /* of one run, in the log */
@@ -34,7 +35,7 @@ void hook_run_end(void)
 
 static _Noreturn void become(const struct hook_order *o, int output)
 {
-    char kind[64], host[128], path[40];
+    char kind[64], host[128];
     int input;
     char *const env[] = {PATHS, "LANG=C.UTF-8", kind, host, NULL};
     char *const argv[] = {(char *)(uintptr_t)o->path, NULL};
@@ -48,8 +49,7 @@ static _Noreturn void become(const struct hook_order *o, int output)
     (void)setrlimit(RLIMIT_CORE, &none);
     (void)umask(022);
     /* Opened anew, so that no hook can change what the next one reads. */
-    snprintf(path, sizeof path, "/proc/self/fd/%d", o->input);
-    input = open(path, O_RDONLY);
+    input = open(PATH_OF_FD(o->input), O_RDONLY);
     if (input < 0 || setpgid(0, 0) || chdir("/") || dup2(input, 0) < 0 || dup2(output, 1) < 0 ||
         dup2(output, 2) < 0)
         _exit(126);
@@ -153,13 +153,11 @@ enum hook_end hook_run(const struct hook_order *o)
     hook_run_end();
     running = 0;
     if (pid > 0)
-        while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-            ;
+        (void)TEMP_FAILURE_RETRY(waitpid(pid, &status, 0));
     (void)read_output(&out);
     log_line(&out);
     close(ends[0]);
-    if (pidfd >= 0)
-        close(pidfd);
+    file_close(pidfd);
     if (pidfd < 0) {
         vi_log(VI_LOG_WARN, "hooks", "%s can't be started: %s", out.name, strerror(errno));
         return HOOK_FAILED;

@@ -27,8 +27,7 @@ static bool read_seed(struct reading *r, const msgpack_object *disk)
 
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     bool is_read = fd >= 0 && file_read(fd, r->disk, FAT_BYTES) == FAT_BYTES;
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return is_read && fat_read(&r->seed, "CIDATA", r->disk);
 }
 

@@ -12,6 +12,7 @@
 
 #include "overlay/overlay.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/common/config/config.h"
 #include "peer/common/keys/keys.h"
 #include "xen/disks/disks.h"
@@ -153,13 +154,11 @@ static unsigned lengths(const struct config *c, FILE *out)
 /* The outside bridge must exist, and must not be an environment's. */
 static unsigned outside(const struct config *c, FILE *out)
 {
-    char path[CONFIG_TEXT + 32];
     struct stat st;
     if (!c->outside_bridge[0])
         return 0;
-    snprintf(path, sizeof path, "/sys/class/net/%s/bridge", c->outside_bridge);
     if (!strchr(c->outside_bridge, '/') && strncmp(c->outside_bridge, "vi-", 3) != 0 &&
-        stat(path, &st) == 0)
+        stat(PATH_OF("/sys/class/net/%s/bridge", c->outside_bridge), &st) == 0)
         return 0;
     return complain(out,
                     "outside-bridge: there is no bridge `%s`: create it, or leave the setting out",
@@ -168,11 +167,10 @@ static unsigned outside(const struct config *c, FILE *out)
 
 static unsigned scripts(const struct config *c, FILE *out)
 {
-    char path[CONFIG_TEXT + 32];
     unsigned wrong = 0;
     for (unsigned i = 0; i < c->n_vif_scripts; i++) {
-        snprintf(path, sizeof path, "/etc/xen/scripts/%s", c->vif_scripts[i]);
-        if (strchr(c->vif_scripts[i], '/') || access(path, X_OK) != 0)
+        if (strchr(c->vif_scripts[i], '/') ||
+            access(PATH_OF("/etc/xen/scripts/%s", c->vif_scripts[i]), X_OK) != 0)
             wrong += complain(
                 out,
                 "vif-scripts: there is no program `%s` in /etc/xen/scripts: name only those that "

@@ -1,7 +1,6 @@
 /* Reads the configuration: checks each value by the table of settings. See config.h. */
 #include <ctype.h>
 #include <errno.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -80,15 +79,11 @@ static void wrong(void *arg, const char *sentence)
     fprintf(r->out, "violin: %s\n", sentence);
 }
 
-static void doubt(struct reading *r, const struct config_value *v, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
-static void doubt(struct reading *r, const struct config_value *v, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static void
+doubt(struct reading *r, const struct config_value *v, const char *fmt, ...)
 {
     char what[600], sentence[sizeof what] = "";
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(what, sizeof what, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(what, sizeof what, fmt);
     vi_text_add(sentence, sizeof sentence, "%.200s:%u: %s", r->name, v->line, what);
     note(r, sentence);
 }
@@ -318,8 +313,8 @@ static int parse(struct reading *r, const char *text, size_t len, char *why, siz
     if (cap)
         why[0] = 0;
     if (len > CONFIG_FILE_MAX) {
-        snprintf(why, cap, "%s: this is not a configuration: it is larger than 1 MiB", r->name);
-        err = VI_EINVAL;
+        err = vi_fail(VI_EINVAL, why, cap,
+                      "%s: this is not a configuration: it is larger than 1 MiB", r->name);
     } else {
         err = config_read(&form, text, len, why, cap);
         if (!r->errors && !err)

@@ -1,6 +1,5 @@
 /* Judges what was read about a host: each function adds what it finds. Pure. */
 #include <math.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -20,41 +19,29 @@ const struct doctor_module doctor_modules[DOCTOR_MODULES] = {
 /* ---- writing a finding ---- */
 
 /* Returns the finding for effect and remedy. When the list is full, the last one is replaced. */
-static struct finding *add(struct findings *out, const char *check, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
-static struct finding *add(struct findings *out, const char *check, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static struct finding *
+add(struct findings *out, const char *check, const char *fmt, ...)
 {
     struct finding *f = &out->finding[out->n < FINDINGS_MAX ? out->n++ : FINDINGS_MAX - 1];
-    va_list ap;
     memset(f, 0, sizeof *f);
     snprintf(f->check, sizeof f->check, "%s", check);
-    va_start(ap, fmt);
-    vsnprintf(f->what, sizeof f->what, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(f->what, sizeof f->what, fmt);
     return f;
 }
 
-static void advise(struct finding *f, const char *effect, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
-static void advise(struct finding *f, const char *effect, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static void advise(struct finding *f, const char *effect,
+                                                         const char *fmt, ...)
 {
-    va_list ap;
     snprintf(f->effect, sizeof f->effect, "%s", effect);
-    va_start(ap, fmt);
-    vsnprintf(f->remedy, sizeof f->remedy, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(f->remedy, sizeof f->remedy, fmt);
 }
 
-static void unchecked(struct findings *out, const char *fmt, ...)
-    __attribute__((format(printf, 2, 3)));
-static void unchecked(struct findings *out, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void unchecked(struct findings *out, const char *fmt,
+                                                            ...)
 {
-    va_list ap;
     if (out->n_unchecked == UNCHECKED_MAX)
         return;
-    va_start(ap, fmt);
-    vsnprintf(out->unchecked[out->n_unchecked], sizeof out->unchecked[0], fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(out->unchecked[out->n_unchecked], sizeof out->unchecked[0], fmt);
     out->n_unchecked++;
 }
 

@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
+
 /* In a folder with the sticky bit, only a file's owner can exchange it. */
 static bool others_may_write(const struct stat *st, uid_t owner)
 {
@@ -28,10 +30,9 @@ static bool is_safe(const char *real, uid_t owner, char *why, size_t cap)
     snprintf(path, sizeof path, "%s", real);
     for (;;) {
         char *slash = strrchr(path, '/');
-        if (stat(path[0] ? path : "/", &st) || others_may_write(&st, owner)) {
-            snprintf(why, cap, "others than root may change %.180s", path[0] ? path : "/");
-            return false;
-        }
+        if (stat(path[0] ? path : "/", &st) || others_may_write(&st, owner))
+            return vi_fail(false, why, cap, "others than root may change %.180s",
+                           path[0] ? path : "/");
         if (!slash)
             return true;
         *slash = 0;

@@ -24,12 +24,7 @@
 
 /* ---- files ---- */
 
-/* A path that is too long becomes "", which no file has. */
-static const char *join(char out[PATH], const char *root, const char *path)
-{
-    return (size_t)snprintf(out, PATH, "%s%s", root, path) < PATH ? out : "";
-}
-#define BELOW(root, path) join((char[PATH]){""}, root, path)
+#define BELOW(root, path) PATH_OF("%s%s", root, path)
 
 static bool exists(const char *root, const char *path)
 {
@@ -49,12 +44,11 @@ static void kernel_name(const char *name, char *out, size_t cap)
 
 static bool is_built_in(const char *root, const char *name)
 {
-    char release[80], path[160], file[80];
+    char release[80];
 
     (void)file_read_line(BELOW(root, "/proc/sys/kernel/osrelease"), release, sizeof release);
-    snprintf(path, sizeof path, "/lib/modules/%s/modules.builtin", release);
-    snprintf(file, sizeof file, "/%s.ko", name);
-    return file_has(BELOW(root, path), file);
+    return file_has(BELOW(root, PATH_OF("/lib/modules/%s/modules.builtin", release)),
+                    PATH_OF("/%s.ko", name));
 }
 
 static void read_modules(struct doctor_facts *f, const char *root)
@@ -93,10 +87,8 @@ static bool xendomains_starts(const char *root)
     static const char *const unit_folders[] = {"/etc/systemd/system",
                                                "/usr/local/lib/systemd/system",
                                                "/usr/lib/systemd/system", "/lib/systemd/system"};
-    char path[120];
     for (unsigned i = 0; i < ARRAY_SIZE(unit_folders); i++) {
-        snprintf(path, sizeof path, "%s/xendomains.service.d/violin.conf", unit_folders[i]);
-        if (exists(root, path))
+        if (exists(root, PATH_OF("%s/xendomains.service.d/violin.conf", unit_folders[i])))
             return false;
     }
     if (is_masked(root, "/etc/systemd/system/xendomains.service"))
@@ -212,24 +204,17 @@ void doctor_read_interface(struct doctor_facts *f, const char *address)
 {
     struct ifaddrs *all = NULL;
     struct mesh_addr want, has;
-    char path[64], text[16] = "";
     if (mesh_addr_parse(&want, address) || getifaddrs(&all))
         return;
     for (struct ifaddrs *i = all; i && !f->interface[0]; i = i->ifa_next) {
-        struct sockaddr_storage ss = {0};
-        int family = i->ifa_addr ? i->ifa_addr->sa_family : AF_UNSPEC;
-        if (family != AF_INET && family != AF_INET6)
-            continue;
-        memcpy(&ss, i->ifa_addr,
-               family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6));
-        netaddr_from_sockaddr(&has, &ss);
+        netaddr_from_sockaddr(&has, i->ifa_addr);
         if (has.family == want.family && !memcmp(has.ip, want.ip, sizeof has.ip))
             snprintf(f->interface, sizeof f->interface, "%.15s", i->ifa_name);
     }
     freeifaddrs(all);
-    snprintf(path, sizeof path, "/sys/class/net/%s/mtu", f->interface);
-    if (f->interface[0] && file_read_text(path, text, sizeof text))
-        f->interface_mtu = (unsigned)strtoul(text, NULL, 10);
+    if (f->interface[0])
+        f->interface_mtu =
+            (unsigned)file_read_number(PATH_OF("/sys/class/net/%s/mtu", f->interface));
 }
 
 /* The peer opens the port in the same way, so the reason is the same. */

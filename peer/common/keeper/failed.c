@@ -31,9 +31,7 @@ void guest_keep_failed_disks(const struct hv_guest *domain, const struct hv_desc
 
 static const char *line_of(const struct vi_id *disk, char out[LINE])
 {
-    char id[VI_ID_TEXT];
-
-    snprintf(out, LINE, GUEST_LACKS "%s\n", vi_id_format(disk, id));
+    snprintf(out, LINE, GUEST_LACKS "%s\n", ID_TEXT_OF(disk));
     return out;
 }
 

@@ -152,7 +152,7 @@ static json_t *images_of(const struct manifest *m)
 int manifest_encode(const struct manifest *m, char out[MANIFEST_MAX])
 {
     const struct hv_description *g = &m->guest;
-    char uuid[VI_UUID_TEXT], text[sodium_base64_ENCODED_LEN(HV_DESCRIPTION_MAX, BASE64)];
+    char text[sodium_base64_ENCODED_LEN(HV_DESCRIPTION_MAX, BASE64)];
     uint8_t bytes[HV_DESCRIPTION_MAX];
     int n = hv_description_encode(g, bytes, sizeof bytes);
     if (n < 0)
@@ -161,7 +161,7 @@ int manifest_encode(const struct manifest *m, char out[MANIFEST_MAX])
     sodium_bin2base64(text, sizeof text, bytes, (size_t)n, BASE64);
     json_t *all = json_pack("{si ss ss ss ss* ss si sI sI ss so so so so* ss}", "violin_backup",
                             m->left_out ? FORMAT_PART : FORMAT, "name", g->name, "uuid",
-                            vi_uuid_format(&g->uuid, uuid), "environment", m->environment, "owner",
+                            UUID_TEXT_OF(&g->uuid), "environment", m->environment, "owner",
                             m->owner[0] ? m->owner : NULL, "type", hv_type_name(g->type), "vcpus",
                             (int)g->vcpus, "memory_mib", (json_int_t)(g->target_kb >> 10),
                             "max_mib", (json_int_t)(g->max_kb >> 10), "cmdline", g->cmdline,

@@ -1,12 +1,12 @@
 /* Takes each kept guest one step towards what is wanted of it. */
 #include "peer/common/keeper/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/common/keeper/order.h"
 #include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/started.h"
@@ -68,13 +68,10 @@ static void operate(const struct step *s, enum keeper_op op)
 __attribute__((format(printf, 2, 3))) static void tell(const struct step *s, const char *fmt, ...)
 {
     struct keeper_effect *fx = push(s, KEEPER_FX_TELL);
-    va_list words;
     if (!fx)
         return;
 
-    va_start(words, fmt);
-    vsnprintf(fx->text, sizeof fx->text, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(fx->text, sizeof fx->text, fmt);
 }
 
 /* ---- a pending edit, once the guest has no domain ---- */

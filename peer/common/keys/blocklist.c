@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/index/lists.h"
 
 /* The place where the id is, or where it would be inserted. */
 static unsigned place(const struct blocklist *b, const struct vi_id *peer)
@@ -33,50 +34,28 @@ bool blocklist_has_key(const struct blocklist *b, const uint8_t ed[CERT_KEY])
     return blocklist_find(b, &id) != NULL;
 }
 
-static int grow(struct blocklist *b)
-{
-    unsigned cap = b->cap ? 2 * b->cap : 16;
-    struct revoked *e;
-    if (b->n < b->cap)
-        return 0;
-    if (b->n >= REVOKED_MAX)
-        return VI_EFULL;
-    e = realloc(b->e, cap * sizeof *e);
-    if (!e)
-        return VI_ENOMEM;
-    b->e = e;
-    b->cap = cap;
-    return 0;
-}
-
 int blocklist_add(struct blocklist *b, const struct revocation *r, bool *changed)
 {
     struct vi_id peer;
-    struct revoked *have;
-    unsigned i;
-    int err;
+
     cert_peer_id(&peer, r->key);
-    have = blocklist_find(b, &peer);
+    struct revoked *have = blocklist_find(b, &peer);
+    bool is_news = !have || r->issue > have->r.issue;
+    struct revoked *all = have ? b->e : vi_grown(b->e, b->n, sizeof *all, REVOKED_MAX);
     if (changed)
-        *changed = false;
-    if (have && r->issue <= have->r.issue)
-        return 0;
-    if (changed)
-        *changed = true;
-    if (have) {
+        *changed = all && is_news;
+    if (!all)
+        return b->n >= REVOKED_MAX ? VI_EFULL : VI_ENOMEM;
+
+    b->e = all;
+    if (!have) {
+        unsigned i = place(b, &peer);
+
+        memmove(all + i + 1, all + i, (b->n++ - i) * sizeof *all);
+        all[i] = (struct revoked){.peer = peer, .r = *r};
+    } else if (is_news) {
         have->r = *r;
-        return 0;
     }
-    err = b->n >= REVOKED_MAX ? VI_EFULL : grow(b);
-    if (err) {
-        if (changed)
-            *changed = false;
-        return err;
-    }
-    i = place(b, &peer);
-    memmove(b->e + i + 1, b->e + i, (b->n - i) * sizeof *b->e);
-    b->n++;
-    b->e[i] = (struct revoked){.peer = peer, .r = *r};
     return 0;
 }
 

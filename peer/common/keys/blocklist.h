@@ -15,7 +15,7 @@ struct revoked {
 
 struct blocklist {
     struct revoked *e;
-    unsigned n, cap;
+    unsigned n;
 };
 
 /* Adds a statement that has been verified. *changed (may be NULL) tells whether it is new, or a

@@ -31,30 +31,23 @@ int identity_write_file(const char *dir, const char *name, const void *data, siz
     int folder = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), err = 0;
     if (folder < 0 || file_replace_at(folder, name, data, len, FILE_DURABLE | FILE_FOLDERS_OWNER))
         err = complain(why, cap, dir, name, strerror(errno));
-    if (folder >= 0)
-        close(folder);
+    file_close(folder);
     return err;
 }
 
 int identity_read_file(const char *dir, const char *name, void *data, size_t cap, size_t *len)
 {
-    char path[512];
-    ssize_t n;
-    size_t have;
-    int fd;
     uint8_t extra;
-    if ((size_t)snprintf(path, sizeof path, "%s/%s", dir, name) >= sizeof path)
-        return VI_EINVAL;
-    fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = open(PATH_OF("%s/%s", dir, name), O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return errno == ENOENT ? VI_ENOTFOUND : VI_EIO;
 
-    have = file_read(fd, data, cap);
-    n = read(fd, &extra, 1); /* tells the file's end from an error, and from a longer file */
+    size_t have = file_read(fd, data, cap);
+    ssize_t n =
+        read(fd, &extra, 1); /* tells the file's end from an error, and from a longer file */
     close(fd);
     if (n > 0 && have == cap)
         return VI_EFULL;
-
     *len = have;
     return n ? VI_EIO : 0;
 }
@@ -62,10 +55,7 @@ int identity_read_file(const char *dir, const char *name, void *data, size_t cap
 /* Returns 0, or errno of access(). */
 static int lacks(const char *dir, const char *name, int mode)
 {
-    char path[512];
-    if ((size_t)snprintf(path, sizeof path, "%s/%s", dir, name) >= sizeof path)
-        return ENAMETOOLONG;
-    return access(path, mode) == 0 ? 0 : errno;
+    return access(PATH_OF("%s/%s", dir, name), mode) == 0 ? 0 : errno;
 }
 
 bool identity_exists(const char *dir)

@@ -71,7 +71,8 @@ int delegation_verify(const struct delegation *d, const uint8_t authority[CERT_K
 int caps_parse(uint32_t *caps, const char *text); /* VI_EINVAL */
 #define CAPS_TEXT 48
 char *caps_format(uint32_t caps, char out[CAPS_TEXT]);
-#define CAPS_NAMES 6
+#define CAPS_TEXT_OF(caps) caps_format(caps, (char[CAPS_TEXT]){""})
+#define CAPS_NAMES         6
 extern const char *const caps_names[CAPS_NAMES]; /* of the bits, from the lowest */
 bool caps_operate(uint32_t caps);
 

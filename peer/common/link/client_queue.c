@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "peer/base/assert.h"
+#include "peer/base/file.h"
 #include "peer/common/link/client_internal.h"
 
 #define LISTS_OPEN   2 /* so that a caller needn't wait for the end of the regular list */
@@ -73,8 +74,7 @@ void agent_requests_free(struct agent_client *c, struct requests *list)
 
     for (struct request *r = TAILQ_FIRST(list); r; r = next) {
         next = TAILQ_NEXT(r, link);
-        if (r->fd >= 0)
-            close(r->fd);
+        file_close(r->fd);
         free(r->listed);
         free(r);
         c->n_requests--;
@@ -94,9 +94,7 @@ static void send_request(struct agent_client *c, struct request *r)
     VI_ASSERT(!is_full(c, r->group));
     if (r->group != GROUP_FENCE || !agent_send_on_lane(c, r))
         (void)link_send(c->link, r->bytes, r->len, r->fd); /* else the link's loss ends the call */
-    if (r->fd >= 0)
-        close(r->fd);
-    r->fd = -1;
+    file_close_once(&r->fd);
 
     TAILQ_INSERT_TAIL(&c->open, r, link);
     c->n_open++;

@@ -2,21 +2,16 @@
 #include "peer/common/link/iface.h"
 
 #include <ctype.h>
-#include <dirent.h>
-#include <linux/if_bridge.h>
-#include <linux/sockios.h>
 #include <net/if.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/system/folder.h"
+#include "peer/base/system/netdev.h"
 #include "peer/base/text.h"
-
-#define PORTS_MAX 1024 /* the most ports that a Linux bridge can have */
 
 bool iface_name_ok(const char *name)
 {
@@ -31,19 +26,14 @@ bool iface_name_ok(const char *name)
 
 bool iface_in_bridge(const char *iface, const char *bridge)
 {
-    int ports[PORTS_MAX] = {0}, index = (int)if_nametoindex(iface);
-    unsigned long args[4] = {BRCTL_GET_PORT_LIST, (unsigned long)(uintptr_t)ports, PORTS_MAX, 0};
-    struct ifreq r = {.ifr_data = (char *)args};
-    int fd = index ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
-    bool in = false;
-    if (fd < 0)
+    int ports[NETDEV_PORTS], index = (int)if_nametoindex(iface);
+    if (!index || !netdev_ports(bridge, ports))
         return false;
-    snprintf(r.ifr_name, sizeof r.ifr_name, "%.15s", bridge);
-    if (ioctl(fd, SIOCDEVPRIVATE, &r) >= 0) /* returns the number of ports */
-        for (int i = 0; i < PORTS_MAX && !in; i++)
-            in = ports[i] == index;
-    close(fd);
-    return in;
+
+    for (int i = 0; i < NETDEV_PORTS; i++)
+        if (ports[i] == index)
+            return true;
+    return false;
 }
 
 bool iface_may_be_declared(const char *bridge)
@@ -54,9 +44,7 @@ bool iface_may_be_declared(const char *bridge)
 
 static bool has(const char *iface, size_t len, const char *file)
 {
-    char path[64];
-    snprintf(path, sizeof path, "/sys/class/net/%.*s/%s", (int)len, iface, file);
-    return access(path, F_OK) == 0;
+    return access(PATH_OF("/sys/class/net/%.*s/%s", (int)len, iface, file), F_OK) == 0;
 }
 
 /* A bridge of Open vSwitch may have a VLAN after a dot. Its interface is that of no hardware. */
@@ -83,9 +71,7 @@ void iface_list_bridges(char *out, size_t cap)
 
 static bool has_link(const char *port)
 {
-    char path[64];
-    snprintf(path, sizeof path, "/sys/class/net/%.15s/carrier", port);
-    return file_has(path, "1");
+    return file_has(PATH_OF("/sys/class/net/%.15s/carrier", port), "1");
 }
 
 /* Those of guests, real or simulated, and Violin's own. A guest's file may give its port any name,
@@ -98,20 +84,16 @@ static bool ends_here(const char *port)
 
 bool iface_bridge_has_cable(const char *bridge)
 {
-    char path[64];
-    const struct dirent *port;
-    bool any = false, link = false;
-    DIR *ports;
-    snprintf(path, sizeof path, "/sys/class/net/%.15s/brif", bridge);
-    ports = opendir(path);
-    while (ports && !link && (port = readdir(ports)))
-        if (!ends_here(port->d_name)) {
-            any = true;
-            link = has_link(port->d_name);
-        }
-    if (ports)
-        closedir(ports);
-    return link || !any;
+    bool has_any = false;
+
+    EACH_NAME (port, PATH_OF("/sys/class/net/%.15s/brif", bridge)) {
+        if (ends_here(port.name))
+            continue;
+        if (has_link(port.name))
+            return true;
+        has_any = true;
+    }
+    return !has_any;
 }
 
 void iface_pair_names(const struct vi_id *env, char port[16], char end[16])

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 
 #define READS_AT_ONCE 64 /* messages in a row before the loop gets to its other work */
 #define VALUES_MAX    16384
@@ -180,8 +181,7 @@ static void drop_first(struct link *l)
     l->first = p->next;
     if (!l->first)
         l->last = &l->first;
-    if (p->fd >= 0)
-        close(p->fd);
+    file_close(p->fd);
     l->queued_fds -= p->fd >= 0;
     l->queued_bytes -= sizeof *p + p->len;
     free(p);
@@ -316,21 +316,18 @@ static bool receive(struct link *l)
     }
     int fd = take_fd(&msg);
     if (n == 0) {
-        if (fd >= 0)
-            close(fd);
+        file_close(fd);
         lose(l, CLOSED);
         return false;
     }
     struct link_message m;
     if (msg.msg_flags & (MSG_TRUNC | MSG_CTRUNC) || link_decode(&m, l->in, (size_t)n)) {
-        if (fd >= 0)
-            close(fd);
+        file_close(fd);
         lose(l, "the other side sent an invalid message");
         return false;
     }
     l->on_message(l->arg, &m, &fd);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return !l->closing && !l->lost;
 }
 
@@ -388,8 +385,7 @@ struct link *link_open(uv_loop_t *loop, int fd, link_on_message *on_message, lin
     return l;
 fail:
     free(l);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return NULL;
 }
 

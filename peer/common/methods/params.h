@@ -28,8 +28,8 @@ struct param {
 #define P_NUMBER_IF(given, key, n) {key, given, PARAM_NUMBER, .number = (n)}
 #define P_FLAG(key, on)            P_NUMBER_IF(on, key, 1)
 #define P_BOOL(key, on)            {key, true, PARAM_BOOL, .number = (on)}
-#define P_ID(key, id)              P_TEXT(key, vi_id_format(id, (char[VI_ID_TEXT]){""}))
-#define P_UUID(key, id)            P_TEXT(key, vi_uuid_format(id, (char[VI_UUID_TEXT]){""}))
+#define P_ID(key, id)              P_TEXT(key, ID_TEXT_OF(id))
+#define P_UUID(key, id)            P_TEXT(key, UUID_TEXT_OF(id))
 #define P_MAP(key, params)         {key, true, PARAM_MAP, .inner = (params)}
 /* clang-format on */
 

@@ -1,13 +1,13 @@
 /* What all operations share. See operation.h and internal.h. */
 #include "peer/common/operation/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/array.h"
 #include "peer/base/fields.h"
+#include "peer/base/text.h"
 
 #define BUSY_MAX VI_MIN /* of a host that has too many questions to answer another */
 
@@ -217,10 +217,7 @@ void op_done(struct operation *o)
 
 void op_fail(struct operation *o, int err, const char *fmt, ...)
 {
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(o->why, sizeof o->why, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(o->why, sizeof o->why, fmt);
     o->err = err;
     op_done(o);
 }

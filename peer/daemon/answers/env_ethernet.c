@@ -79,7 +79,7 @@ static void write_traffic(struct daemon *d, struct vi_writer *w, const struct en
 
 static void write_place(struct daemon *d, struct vi_writer *w, const struct switch_place *p)
 {
-    char text[18], uuid[VI_UUID_TEXT];
+    char text[18];
     uint8_t tag[POLICY_RULE_TAG];
     const char *name;
     policy_rule_tag(&p->guest, tag);
@@ -90,7 +90,7 @@ static void write_place(struct daemon *d, struct vi_writer *w, const struct swit
     put_bool(w, "learned", p->learned);
     if (!p->learned) {
         put_uuid(w, "guest", &p->guest);
-        put_text(w, "name", name ? name : vi_uuid_format(&p->guest, uuid));
+        put_text(w, "name", name ? name : UUID_TEXT_OF(&p->guest));
         put_uint(w, "epoch", p->epoch);
         put_bool(w, "pinned", p->pinned);
     }

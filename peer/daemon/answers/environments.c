@@ -356,7 +356,7 @@ static const struct roster_host *silent_destination(const struct roster *r)
 /* Guests stay on the bridge, but those that Violin keeps have no file of `xl` on their hosts. */
 static void give_up_bridge(const struct roster *r, const struct removal *order, const struct env *e)
 {
-    char kept[VI_SENTENCE / 2] = "", why[300], host[DAEMON_NAME];
+    char kept[VI_SENTENCE / 2] = "", why[300];
     const struct roster_host *silent = NULL;
 
     for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
@@ -373,7 +373,7 @@ static void give_up_bridge(const struct roster *r, const struct removal *order, 
                   order->name, kept);
     else if (silent)
         rpc_error(order->call, VI_EAGAIN, "%s %s, and may have guests of %s: try again",
-                  roster_host_name(r, silent, host), roster_reply_text(silent->reply), order->name);
+                  ROSTER_HOST_NAME(r, silent), roster_reply_text(silent->reply), order->name);
     else
         remove_env(order->d, order);
 }
@@ -382,7 +382,6 @@ static void on_roster(struct roster *r)
 {
     struct daemon *d = r->arg;
     const struct removal *order = r->call;
-    char host[DAEMON_NAME];
     if (rpc_failed(order->call, d->stopping ? VI_ECANCELED : 0, "the peer is stopping"))
         return;
 
@@ -393,11 +392,11 @@ static void on_roster(struct roster *r)
     else if (h)
         rpc_error(order->call, VI_EAGAIN,
                   "%s has only just told of its guests of %s: try again in a moment",
-                  roster_host_name(r, h, host), order->name);
+                  ROSTER_HOST_NAME(r, h), order->name);
     else if ((h = silent_destination(r)) && h->reply == ROSTER_ABSENT)
         rpc_error(order->call, VI_ESTATE,
                   "nothing of %s is removed: %s %s, and has got a guest of it", order->name,
-                  roster_host_name(r, h, host), roster_reply_text(h->reply));
+                  ROSTER_HOST_NAME(r, h), roster_reply_text(h->reply));
     else if (h || has_loose_end(r))
         provision_remove(d, order->call, order->name, order->force);
     else

@@ -38,13 +38,11 @@ int member_filter_read(const struct vi_reader *params, struct member_filter *f)
 
 bool member_filter_names(struct member_filter *f, const struct vi_id *id, const char *name)
 {
-    char text[VI_ID_TEXT];
     bool yes = f->n == 0;
-    vi_id_format(id, text);
     for (unsigned i = 0; i < f->n; i++) {
         size_t n = strlen(f->name[i]);
         if (strcmp(f->name[i], name) != 0 &&
-            (n < VI_ID_SHORT || strncasecmp(f->name[i], text, n) != 0))
+            (n < VI_ID_SHORT || strncasecmp(f->name[i], ID_TEXT_OF(id), n) != 0))
             continue;
         f->found[i] = yes = true;
     }

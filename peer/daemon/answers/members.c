@@ -47,7 +47,7 @@ static bool all_found(const struct daemon *d, struct rpc_call *call, const struc
 static void write_member(struct daemon *d, struct vi_writer *w, const struct gossip_member *m)
 {
     struct mesh_addr a;
-    char text[MESH_ADDR_TEXT], version[MEMBER_VERSION_MAX + 1];
+    char version[MEMBER_VERSION_MAX + 1];
     bool why = m->why.reason != GOSSIP_WHY_NONE, accused = why && !vi_id_is_zero(&m->why.accuser);
     bool witness = host_member_witness_only(d, &m->id);
     net_gossip_addr(&a, &m->addr);
@@ -59,7 +59,7 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct gos
     put_bool(w, "self", m->self);
     put_flag(w, "represents", federation_is_representative(m));
     if (a.family)
-        put_text(w, "address", mesh_addr_format(&a, text));
+        put_text(w, "address", ADDR_TEXT_OF(&a));
     if (member_meta_version(m, version))
         put_text(w, "version", version);
     if (why)

@@ -2,13 +2,13 @@
  * work out what would happen if a guest grew or a host were missing. Nothing is changed. */
 #include "peer/daemon/answers/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/base/index/lists.h"
+#include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/named.h"
 
@@ -25,15 +25,11 @@ struct question {
     char note[NOTES][NOTE];
 };
 
-static void note(struct question *q, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static void note(struct question *q, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void note(struct question *q, const char *fmt, ...)
 {
-    va_list ap;
     if (q->n_notes == NOTES)
         return;
-    va_start(ap, fmt);
-    vsnprintf(q->note[q->n_notes++], NOTE, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(q->note[q->n_notes++], NOTE, fmt);
 }
 
 /* ---- the planner's input ---- */

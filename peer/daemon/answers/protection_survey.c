@@ -87,7 +87,6 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
 static void complete(struct daemon *d, struct protection_guest *g)
 {
     uint8_t tag[POLICY_RULE_TAG];
-    char uuid[VI_UUID_TEXT];
     const char *name;
     if (g->source == PROTECTION_UNAWARE)
         snprintf(g->is.missing, sizeof g->is.missing,
@@ -98,7 +97,7 @@ static void complete(struct daemon *d, struct protection_guest *g)
         return;
     policy_rule_tag(&g->is.guest, tag);
     name = places_guest_name(d, tag);
-    snprintf(g->is.name, sizeof g->is.name, "%s", name ? name : vi_uuid_format(&g->is.guest, uuid));
+    snprintf(g->is.name, sizeof g->is.name, "%s", name ? name : UUID_TEXT_OF(&g->is.guest));
 }
 
 static int by_name(const void *a, const void *b)

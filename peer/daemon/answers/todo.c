@@ -21,10 +21,10 @@
 static void advise(struct daemon *d, struct vi_writer *w, const struct hv_guest *g,
                    const char *kind, const char *option, uint64_t kb, const char *text)
 {
-    char command[DAEMON_COMMAND], typed[HV_FULL_NAME_MAX];
+    char command[DAEMON_COMMAND];
 
     snprintf(command, sizeof command, "violin guest set %s --%s %" PRIu64 "M",
-             host_guest_typed(d, &g->uuid, g->name, typed), option,
+             GUEST_TYPED(d, &g->uuid, g->name), option,
              (kb / 1024 + ROUND_MIB - 1) / ROUND_MIB * ROUND_MIB);
     vi_open_map(w);
     put_text(w, "subject", g->name);

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
@@ -162,7 +161,7 @@ static int keep(struct daemon *d, unsigned kind, const uint8_t *bytes, size_t le
 /* If the delegation is this host's own, it may do more or less from now on. */
 static void own_delegation(struct daemon *d, const struct delegation *e)
 {
-    char why[300], caps[CAPS_TEXT];
+    char why[300];
     uint8_t b[CERT_DELEG_MAX];
     size_t len;
     if (memcmp(e->d.issuer, d->me.ed_pk, CERT_KEY) ||
@@ -177,7 +176,7 @@ static void own_delegation(struct daemon *d, const struct delegation *e)
     if (e->d.caps & ~d->me.cert.caps & CERT_ENV)
         d->authority->rest_until = 0;
     daemon_tell(d, EVENT_OF_KEYS, d->me.name, "this host may now act for the authority: %s",
-                caps_format(e->d.caps, caps));
+                CAPS_TEXT_OF(e->d.caps));
 }
 
 /* What the host signed a moment before it lost a right may have reached only some members. These
@@ -368,10 +367,8 @@ static void enforce(struct daemon *d)
             continue;
         b->e[i].enforced = true;
         if (vi_id_equal(&b->e[i].peer, &d->me.id)) {
-            char when[32];
-            time_t t = (time_t)(b->e[i].r.at / VI_SEC);
-            struct tm tm;
-            strftime(when, sizeof when, "%Y-%m-%d %H:%M", localtime_r(&t, &tm));
+            const char *when = LOCAL_TIME_OF(b->e[i].r.at / VI_SEC, "%F %R");
+
             daemon_warn(
                 d, WARN_REVOKED,
                 "this host's key was revoked (%s)%s%.100s; to come back, join again with new keys",
@@ -435,9 +432,8 @@ void authority_write_member(struct daemon *d, struct vi_writer *w, const struct 
 {
     uint32_t caps = keyring_caps(d->keyring, m->key, vi_clock_wall());
     const struct cert *c = shown(m);
-    char text[CAPS_TEXT];
     if (caps)
-        put_text(w, "capabilities", caps_format(caps, text));
+        put_text(w, "capabilities", CAPS_TEXT_OF(caps));
     if (c) {
         put_bool(w, "may_change_environments", keyring_may_change_envs(d->keyring, c));
         put_text(w, "issued_by", authority_issuer(d, c->delegated, &c->by));

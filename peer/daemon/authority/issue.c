@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/text.h"
 
@@ -27,9 +28,7 @@ static const char no_authority[] =
 
 static void remove_file(const struct daemon *d, const char *name)
 {
-    char path[CONFIG_TEXT + 32];
-    snprintf(path, sizeof path, "%s/%s", d->cfg.state_dir, name);
-    (void)unlink(path);
+    (void)unlink(PATH_OF("%s/%s", d->cfg.state_dir, name));
 }
 
 /* ---- finding a member by what the operator typed ---- */
@@ -46,12 +45,10 @@ struct wanted {
 
 static void consider(struct wanted *w, const struct cert *c)
 {
-    char text[VI_ID_TEXT];
     struct vi_id id;
     cert_peer_id(&id, c->ed);
-    vi_id_format(&id, text);
     if (strcmp(c->domain, w->ring->trust->domain) ||
-        (strcmp(c->host, w->text) && !(w->hex && !strncasecmp(text, w->text, w->hex))))
+        (strcmp(c->host, w->text) && !(w->hex && !strncasecmp(ID_TEXT_OF(&id), w->text, w->hex))))
         return;
     if (blocklist_find(&w->ring->revoked, &id))
         return; /* a revoked host's name may belong to another host now */

@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
@@ -52,16 +51,7 @@ static bool out_of_time(const struct daemon *d)
     return too_early(d) || vi_clock_wall() - CERT_SKEW > d->me.cert.not_after;
 }
 
-#define WHEN_TEXT 32
-
-static const char *when(vi_time wall, char out[WHEN_TEXT])
-{
-    time_t t = (time_t)(wall / VI_SEC);
-    struct tm tm;
-    if (!localtime_r(&t, &tm) || !strftime(out, WHEN_TEXT, "%Y-%m-%d %H:%M", &tm))
-        out[0] = 0;
-    return out;
-}
+#define WHEN(wall) LOCAL_TIME_OF((wall) / VI_SEC, "%F %R")
 
 /* ---- a new certificate for this host ---- */
 
@@ -168,7 +158,6 @@ static void failed(struct daemon *d, const char *text)
     struct authority *k = d->authority;
     const struct cert *c = &d->me.cert;
     vi_time wall = vi_clock_wall();
-    char at[WHEN_TEXT];
     k->asking = false;
     k->tried = 0;
     k->retry = vi_backoff_next(k->retry, RENEW_RETRY, RENEW_RETRY_MOST);
@@ -178,7 +167,7 @@ static void failed(struct daemon *d, const char *text)
             k->trouble, sizeof k->trouble,
             "this host's clock says %.16s; if that is right, start a host that may renew, or use "
             "`violin join TOKEN` with a new token",
-            when(wall, at));
+            WHEN(wall));
     else
         snprintf(k->trouble, sizeof k->trouble, "%s", text);
     vi_log(VI_LOG_INFO, "keys", "the certificate was not renewed: %s", k->trouble);
@@ -188,7 +177,7 @@ static void failed(struct daemon *d, const char *text)
                     too_early(d)          ? "begins only at"
                     : c->not_after > wall ? "ends at"
                                           : "has ended at",
-                    when(too_early(d) ? c->not_before : c->not_after, at), k->trouble);
+                    WHEN(too_early(d) ? c->not_before : c->not_after), k->trouble);
     answer_waiting(d, VI_EREFUSED, k->trouble);
 }
 
@@ -219,11 +208,10 @@ static void ask_next(struct daemon *d, const char *trouble);
 
 static void say_why_not_taken(struct daemon *d, const struct cert *c, char *why, size_t cap)
 {
-    char ours[WHEN_TEXT], theirs[WHEN_TEXT];
     d->authority->clocks_differ = llabs(c->not_before - vi_clock_wall()) > CERT_SKEW;
     if (d->authority->clocks_differ)
         snprintf(why, cap, "this host's clock says %s, and its issuer's %s: correct the wrong one",
-                 when(vi_clock_wall(), ours), when(c->not_before, theirs));
+                 WHEN(vi_clock_wall()), WHEN(c->not_before));
     else if (cut_short(c))
         snprintf(why, cap,
                  "the delegation that it rests on ends then: start the host with the authority's "
@@ -333,14 +321,13 @@ static void warn_of_delegation(struct daemon *d)
 {
     const struct cert_delegation *e = &d->me.delegation;
     vi_time left = e->not_after - vi_clock_wall();
-    char at[WHEN_TEXT], caps[CAPS_TEXT];
     if (d->me.has_delegation && (e->caps & CERT_CAPS_KNOWN) && llabs(left) < WARN_BEFORE &&
         (authority_delegation_renews(e) || e->not_after - e->not_before > DELEGATION_YEAR))
         daemon_warn(d, WARN_CERT,
                     "this host's delegation %s %s: use `violin delegate %s %s` on a host with the "
                     "authority's key",
-                    left > 0 ? "ends at" : "has ended at", when(e->not_after, at), d->me.name,
-                    caps_format(e->caps, caps));
+                    left > 0 ? "ends at" : "has ended at", WHEN(e->not_after), d->me.name,
+                    CAPS_TEXT_OF(e->caps));
     else
         daemon_warn(d, WARN_CERT, NULL);
 }

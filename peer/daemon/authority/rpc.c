@@ -52,7 +52,6 @@ void authority_do_cert(struct daemon *d, struct rpc_call *call)
     const struct cert *c = &d->me.cert;
     vi_time wall = vi_clock_wall();
     uint32_t caps = keyring_caps(d->keyring, d->me.ed_pk, wall);
-    char text[CAPS_TEXT];
     uint8_t secret[64];
     bool here = authority_authority(d, secret), trouble = d->authority->trouble[0] != 0;
     sodium_memzero(secret, sizeof secret);
@@ -70,12 +69,12 @@ void authority_do_cert(struct daemon *d, struct rpc_call *call)
     put_number(w, "not_after", (double)c->not_after / 1e6);
     put_number(w, "renews_at", (double)authority_renew_at(d) / 1e6);
     bool env = keyring_may_change_envs(d->keyring, c);
-    put_text(w, "rights", caps_format(env ? c->caps : c->caps & ~(uint32_t)CERT_ENV, text));
+    put_text(w, "rights", CAPS_TEXT_OF(env ? c->caps : c->caps & ~(uint32_t)CERT_ENV));
     put_bool(w, "may_change_environments", env);
     put_bool(w, "may_operate", caps_operate(caps));
     put_bool(w, "authority_here", here);
     if (caps) {
-        put_text(w, "capabilities", caps_format(caps, text));
+        put_text(w, "capabilities", CAPS_TEXT_OF(caps));
         put_number(w, "capabilities_until", (double)d->me.delegation.not_after / 1e6);
     }
     if (trouble)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/host/quiesce.h"
 
@@ -52,8 +53,7 @@ void backup_job_free(struct backup_job *j)
 {
     if (j->quiesce)
         quiesce_end(j->quiesce, NULL, NULL);
-    if (j->fd >= 0)
-        close(j->fd);
+    file_close(j->fd);
     LIST_REMOVE(j, link);
     j->d->backups->n--;
     free(j);

@@ -28,14 +28,13 @@ static void write_interfaces(struct vi_writer *w, const struct manifest *m)
 static void write_lost(struct vi_writer *w, const char *wish, const struct disk_info *k)
 {
     struct disk_demand had = {0}, now = {0};
-    char text[DISK_PROPERTIES_TEXT];
 
     (void)disk_demand_read(wish, &had);
     (void)disk_demand_read(k->wish, &now);
     /* A guest that boots sees the cache that there is. */
     unsigned lost = had.has & ~now.has & ~DISK_WRITE_THROUGH;
     if (lost)
-        put_text(w, "lost", disk_properties_text(lost, text));
+        put_text(w, "lost", PROPERTIES_TEXT_OF(lost));
 }
 
 static void write_storage(struct vi_writer *w, const struct backup_job *j)

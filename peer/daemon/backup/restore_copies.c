@@ -124,8 +124,6 @@ static bool begin(struct search plan)
 /* Such a host wouldn't set its copy aside, and the next migration would overwrite that. */
 static void judge_absent(struct backup_job *j, const struct roster *r, const char *vdev)
 {
-    char id[VI_ID_TEXT];
-
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
         if (!h->domain[0] && h->reply != ROSTER_ANSWERS && h->reply != ROSTER_UNKNOWN)
             restore_obstacle(
@@ -134,7 +132,7 @@ static void judge_absent(struct backup_job *j, const struct roster *r, const cha
                 "use `violin revoke %.8s` if it is off for good, or restore the "
                 "backup as a new guest with `--name`",
                 net_member_name(j->d, &h->id), roster_reply_text(h->reply), vdev,
-                vi_id_format(&h->id, id));
+                ID_TEXT_OF(&h->id));
 }
 
 void restore_judge_copies(struct backup_job *j, const struct roster *r,

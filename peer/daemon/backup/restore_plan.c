@@ -1,7 +1,6 @@
 /* What a backup's guest becomes on this host, and whether it may come into being. */
 #include "peer/daemon/backup/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -25,11 +24,8 @@
 void restore_obstacle(struct backup_job *j, int err, const char *fmt, ...)
 {
     char text[BACKUP_WHY];
-    va_list words;
 
-    va_start(words, fmt);
-    vsnprintf(text, sizeof text, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     if (!strstr(j->why, text))
         vi_text_item(j->why, sizeof j->why, ". Also, ", "%s", text);
     j->err = j->err ? j->err : err;
@@ -143,13 +139,12 @@ static void judge_replaced(struct backup_job *j)
 {
     const struct hv_description *g = &j->m.guest;
     const struct kept_guest *kept = original_here(j);
-    char typed[HV_FULL_NAME_MAX];
 
     if (!host_owns(j->d, &g->uuid))
         restore_obstacle(j, VI_ESTATE, "%s is migrating: see `violin handover list`", g->name);
     else if (!kept || !guests_is_unlisted(j->d, kept) || kept->starting || kept->busy)
         restore_obstacle(j, VI_ESTATE, "%s isn't off: use `violin guest stop %s`", g->name,
-                         host_guest_typed(j->d, &g->uuid, g->name, typed));
+                         GUEST_TYPED(j->d, &g->uuid, g->name));
 }
 
 static void judge_row(struct backup_job *j, const struct roster_entry *e, const struct vi_id *at)
@@ -251,7 +246,7 @@ static bool may_have(struct daemon *d, const struct roster_host *h, const struct
 static void judge_silence(struct backup_job *j, const struct roster *r)
 {
     const struct env *e = envs_by_id(j->d, &j->m.guest.vifs[0].environment);
-    char host[DAEMON_NAME], id[VI_ID_TEXT];
+    char host[DAEMON_NAME];
     bool unasked = r->unasked;
     unsigned n = 0;
 
@@ -278,7 +273,7 @@ static void judge_silence(struct backup_job *j, const struct roster *r)
                 j, VI_ESTATE,
                 "%s %s, and may have the original: bring it back, use `violin revoke %.8s` "
                 "if it is off for good, or restore the backup as a new guest with `--name`",
-                host, roster_reply_text(h->reply), vi_id_format(&h->id, id));
+                host, roster_reply_text(h->reply), ID_TEXT_OF(&h->id));
     }
 }
 

@@ -2,7 +2,6 @@
  * agent send its disks to the command. */
 #include "peer/daemon/backup/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -16,10 +15,7 @@
 __attribute__((format(printf, 3, 4))) static bool refuse(struct backup_job *j, int err,
                                                          const char *fmt, ...)
 {
-    va_list words;
-    va_start(words, fmt);
-    vsnprintf(j->why, sizeof j->why, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(j->why, sizeof j->why, fmt);
 
     rpc_error(j->call, err, "%s can't be backed up: %s", j->m.guest.name, j->why);
     backup_job_free(j);

@@ -3,13 +3,13 @@
 
 #include <errno.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 
 #define NUMBERS_AGAIN (2 * VI_SEC)
 
@@ -33,10 +33,7 @@ struct event *daemon_event(struct daemon *d, enum event_kind kind, const char *s
 {
     static const char *const names[] = {ALL_EVENTS(EVENT_NAME)};
     char text[EVENT_TEXT];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     vi_log(level_of(kind), names[kind], "%s", text);
     return events_add(d->services->events, vi_clock_wall(), names[kind], subject, "%s", text);
 }
@@ -56,11 +53,8 @@ void daemon_event_done(struct daemon *d, const struct event *ev)
 void daemon_warn(struct daemon *d, enum warning which, const char *fmt, ...)
 {
     char text[WARNING_TEXT] = "";
-    va_list ap;
     if (fmt) {
-        va_start(ap, fmt);
-        vsnprintf(text, sizeof text, fmt, ap);
-        va_end(ap);
+        VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     }
     d->services->lapses[which] = 0;
     if (!strcmp(text, d->services->warnings[which]))

@@ -1,12 +1,12 @@
 /* The ring of events, and how an event is encoded. */
 #include "peer/daemon/core/events.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 
 struct events {
@@ -35,15 +35,12 @@ struct event *events_add(struct events *e, vi_time wall, const char *kind, const
                          const char *fmt, ...)
 {
     struct event *ev = &e->ring[++e->last % e->keep];
-    va_list ap;
     memset(ev, 0, sizeof *ev);
     ev->seq = e->last;
     ev->wall = wall;
     snprintf(ev->kind, sizeof ev->kind, "%s", kind);
     snprintf(ev->subject, sizeof ev->subject, "%s", subject ? subject : "");
-    va_start(ap, fmt);
-    vsnprintf(ev->text, sizeof ev->text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(ev->text, sizeof ev->text, fmt);
     return ev;
 }
 

@@ -9,6 +9,7 @@
 #include <sys/queue.h>
 
 #include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/store.h"
 
 struct job {
@@ -122,10 +123,8 @@ struct journal *journal_open(uv_loop_t *loop, const char *dir, journal_done *don
                              char *why, size_t cap)
 {
     struct journal *j = calloc(1, sizeof *j);
-    if (!j) {
-        snprintf(why, cap, "out of memory");
-        return NULL;
-    }
+    if (!j)
+        return vi_fail(NULL, why, cap, "out of memory");
     j->store = store_open(dir, why, cap);
     if (!j->store) {
         free(j);

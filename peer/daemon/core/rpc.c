@@ -18,11 +18,12 @@
 #include "peer/base/assert.h"
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/fields.h"
 #include "peer/base/log.h"
+#include "peer/base/system/local.h"
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/core/rpc_params.h"
-#include "peer/daemon/core/unix.h"
 #include "peer/daemon/core/rpc_check.h"
 
 #define CALLS_PER_CLIENT 64
@@ -471,20 +472,20 @@ struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
     struct rpc *r;
     struct group *g;
     int err;
-    if (strlen(path) >= sizeof r->path) {
-        snprintf(why, why_cap, "control socket %s: the path is longer than %zu bytes; set `socket`",
-                 path, sizeof r->path - 1);
-        return NULL;
-    }
-    if (unix_socket_listens(path)) {
+    if (strlen(path) >= sizeof r->path)
+        return vi_fail(NULL, why, why_cap,
+                       "control socket %s: the path is longer than %zu bytes; set `socket`", path,
+                       sizeof r->path - 1);
+    /* If nobody listens, a peer that was killed has left the file, and it is replaced. */
+    int other = local_connect(path, SOCK_STREAM);
+    if (other >= 0) {
+        close(other);
         snprintf(why, why_cap, "control socket %s: another peer is running; stop it first", path);
         return NULL;
     }
     r = calloc(1, sizeof *r);
-    if (!r) {
-        snprintf(why, why_cap, "out of memory");
-        return NULL;
-    }
+    if (!r)
+        return vi_fail(NULL, why, why_cap, "out of memory");
     r->loop = loop;
     r->table = table;
     r->d = d;

@@ -2,7 +2,6 @@
 #include "peer/daemon/core/rpc_server.h"
 
 #include <fcntl.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
+#include "peer/base/text.h"
 #include "peer/daemon/core/audit.h"
 
 #define ANSWER_MAX (RPC_RESULT_MAX + 16)
@@ -143,22 +143,16 @@ static void fail(struct rpc_call *call, const struct vi_failure *f)
 void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
 {
     struct vi_failure f = {.code = code};
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(f.sentence, sizeof f.sentence, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(f.sentence, sizeof f.sentence, fmt);
     fail(call, &f);
 }
 
 void rpc_error_for(struct rpc_call *call, enum vi_reason reason, int code, const char *fmt, ...)
 {
     struct vi_failure f = {.code = code, .reason = reason};
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(f.sentence, sizeof f.sentence, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(f.sentence, sizeof f.sentence, fmt);
     fail(call, &f);
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 
@@ -61,10 +62,8 @@ static enum rpc_params_found check_names(struct vi_reader map, const struct rpc_
         }
 
         uint64_t bit = UINT64_C(1) << (p - e->takes);
-        if (strict && seen & bit) {
-            snprintf(why, RPC_PARAMS_WHY, "`%s` is given twice", shown);
-            return RPC_PARAMS_REFUSED;
-        }
+        if (strict && seen & bit)
+            return vi_fail(RPC_PARAMS_REFUSED, why, RPC_PARAMS_WHY, "`%s` is given twice", shown);
         seen |= bit;
     }
     return RPC_PARAMS_GOOD;

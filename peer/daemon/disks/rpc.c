@@ -30,7 +30,6 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
     const struct disk_info *k = all->known ? host_disk_named(d, text) : NULL;
     const struct disk_info *namesake = k ? NULL : host_disk_holding(d, text);
     const char *home = namesake ? host_disk_home(d, &namesake->record.id) : NULL;
-    char id[VI_ID_TEXT];
 
     if (!all->ops)
         rpc_error(call, VI_EUNSUPPORTED,
@@ -43,7 +42,7 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
     else if (namesake)
         rpc_error_for(call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
                       "`%s` is a stale copy that another domain's guest has left: write its id, %s",
-                      text, vi_id_format(&namesake->record.id, id));
+                      text, ID_TEXT_OF(&namesake->record.id));
     else if (!k)
         rpc_error_for(call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
                       "there is no disk `%.64s` on this host: `violin disk list` shows those "
@@ -251,7 +250,7 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
 
 void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *k)
 {
-    char state[200 + DISK_PATH], user[HV_NAME_MAX + 32], properties[DISK_PROPERTIES_TEXT];
+    char state[200 + DISK_PATH], user[HV_NAME_MAX + 32];
     struct disk_demand demand;
 
     disk_demand_read(k->wish, &demand);
@@ -274,7 +273,7 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
         put_uint(w, "used", k->used * DISK_SECTOR);
     if (k->snapshots)
         put_uint(w, "snapshots", k->snapshots);
-    put_text_if_any(w, "properties", disk_properties_text(demand.has, properties));
+    put_text_if_any(w, "properties", PROPERTIES_TEXT_OF(demand.has));
     if (disk_is_at_home(&k->record))
         put_text(w, "storage", home_kind_name(k->record.home.kind));
     if (!vi_id_is_zero(&k->record.by) && k->record.kind == DISK_OLD)

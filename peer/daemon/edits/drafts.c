@@ -1,10 +1,11 @@
 /* The list of drafts, and the steps that all of them have. No draft outlasts this process. */
 #include "peer/daemon/edits/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "peer/base/text.h"
 
 #define DRAFTS_MAX 32
 
@@ -77,11 +78,8 @@ void draft_free(struct draft *t)
 bool draft_refuse(struct draft *t, int err, unsigned line, const char *fmt, ...)
 {
     char text[2 * OBJECTION_TEXT];
-    va_list words;
 
-    va_start(words, fmt);
-    vsnprintf(text, sizeof text, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
 
     if (line)
         rpc_error(t->call, err, "line %u: %s", line, text);

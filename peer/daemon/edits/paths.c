@@ -219,10 +219,9 @@ void draft_recall_paths(struct draft *t)
 static uint32_t meaning_of_bridge(const struct draft *t, const char *name, const struct vi_id *id)
 {
     const struct env *e = envs_by_id(t->d, id);
-    char own[ENV_BRIDGE_MAX];
 
     bool holds_everywhere = e && (!strcmp(name, e->def.name) || !strcmp(name, e->def.bridge) ||
-                                  !strcmp(name, env_bridge_name(id, own)));
+                                  !strcmp(name, ENV_BRIDGE_OF(id)));
     return holds_everywhere ? 0 : guest_path_tag(id, sizeof *id);
 }
 
@@ -278,18 +277,15 @@ void draft_note_paths(struct draft *t)
 
 void draft_write_paths(const struct draft *t, struct vi_writer *w)
 {
-    char hash[IMAGE_HASH_TEXT];
-
     put_flag(w, "new_paths", t->paths.has_news);
     put_array(w, "image_files");
     for (const struct draft_path *p = t->paths.given; p < t->paths.given + BRIDGES; p++) {
         if (!p->former_image)
             continue;
 
-        image_hash_format(p->former_image, hash);
         vi_open_map(w);
         put_text(w, "path", p->text);
-        put_text(w, "hash", hash);
+        put_text(w, "hash", HASH_TEXT_OF(p->former_image));
         vi_close(w);
     }
     vi_close(w);

@@ -243,15 +243,13 @@ static bool is_watched(struct daemon *d, const struct env *e)
 /* Only the hosts warn whose guests break it. */
 static const char *broken_rule(struct daemon *d, vi_time now, char out[WARNING_TEXT])
 {
-    char rule[POLICY_RULE_TEXT];
-
     out[0] = '\0';
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
         for (const struct policy_rule *r = e->rule; r < e->rule + e->n_rules && !out[0]; r++)
             if (is_watched(d, e) && places_rules_broken(d, e, r))
                 snprintf(out, WARNING_TEXT,
                          "a guest of %s on this host breaks %s: see `violin env rule %s`",
-                         e->def.name, policy_rule_text(r, rule), e->def.name);
+                         e->def.name, RULE_TEXT_OF(r), e->def.name);
 
     if (!out[0] || !d->edits->broken_since)
         d->edits->broken_since = out[0] ? now : 0;

@@ -82,13 +82,12 @@ static bool is_itself(const struct draft *t, const struct roster *r, const struc
 static void warn_of_silence(struct draft *t, const struct roster *r)
 {
     const struct roster_host *missing = roster_first_missing(r);
-    char host[DAEMON_NAME], text[OBJECTION_TEXT];
+    char text[OBJECTION_TEXT];
     if (!missing)
         return;
 
     snprintf(text, sizeof text, "%s %s, so its guests weren't compared with %s",
-             roster_host_name(r, missing, host), roster_reply_text(missing->reply),
-             t->next.is.name);
+             ROSTER_HOST_NAME(r, missing), roster_reply_text(missing->reply), t->next.is.name);
     if (!t->found.n || strcmp(t->found.warning[t->found.n - 1], text) != 0)
         objections_warn(&t->found, "%s", text);
 }

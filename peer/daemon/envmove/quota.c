@@ -523,11 +523,6 @@ void quotas_describe(const struct daemon *d, const struct vi_id *guest, struct h
         out->cap = cap;
 }
 
-static void on_set(void *arg, int err, const char *detail)
-{
-    (void)arg, (void)err, (void)detail; /* the next round sees whether it has worked */
-}
-
 /* cap is the quota's, or 0. */
 static void set_cap(struct daemon *d, const struct hv_guest *g, uint32_t cap)
 {
@@ -543,7 +538,8 @@ static void set_cap(struct daemon *d, const struct hv_guest *g, uint32_t cap)
         return; /* the quota's cap would pass for the guest's own */
 
     if (lowers ? !g->cap || g->cap > cap || g->cap + CAP_STEP <= cap : g->cap != own) {
-        (void)h->ops->set_sched(h, g->domid, &g->uuid, g->weight, lowers ? cap : own, on_set, NULL);
+        (void)h->ops->set_sched(h, g->domid, &g->uuid, g->weight, lowers ? cap : own, hv_ignore,
+                                NULL);
         host_look_again(d);
     }
 }
@@ -585,7 +581,7 @@ static void enforce(struct daemon *d, const struct tenant *t, const struct feder
         return;
     set_cap(d, g, quota_cap(&t->is, f->trust.limits.cpu_pct, all_pct));
     if (t->is.most_kb < t->is.kb)
-        (void)h->ops->set_memory(h, g->domid, &g->uuid, t->is.most_kb, on_set, NULL);
+        (void)h->ops->set_memory(h, g->domid, &g->uuid, t->is.most_kb, hv_ignore, NULL);
 }
 
 /* f is NULL if the domain isn't trusted any more. */

@@ -476,13 +476,11 @@ static bool move_param(struct daemon *d, struct rpc_call *call, struct vi_id *id
 {
     const char *text = rpc_text(call, "id");
     static struct envmove_view v;
-    char have[VI_ID_TEXT];
     unsigned pos = 0, found = 0;
     if (vi_id_parse(id, text) == 0)
         return true;
     while (strlen(text) >= 4 && envmove_next(d->envmove->core, &pos, &v))
-        if (!strncmp(vi_id_format(&v.id, have), text, strlen(text)) &&
-            !(found && vi_id_equal(id, &v.id))) {
+        if (!strncmp(ID_TEXT_OF(&v.id), text, strlen(text)) && !(found && vi_id_equal(id, &v.id))) {
             *id = v.id;
             found++;
         }

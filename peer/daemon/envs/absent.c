@@ -214,7 +214,7 @@ static void count(void *arg, const struct absent_host *h, const struct env *e)
 
 static bool say(struct search s, struct counted c, char *why, size_t cap)
 {
-    char id[VI_ID_TEXT], more[32] = "";
+    char more[32] = "";
 
     s.each = count;
     s.arg = &c;
@@ -230,7 +230,7 @@ static bool say(struct search s, struct counted c, char *why, size_t cap)
     snprintf(why, cap,
              "%.32s%s is absent and may have guests of it: bring it back, or use `violin revoke "
              "%.8s` if it is gone for good",
-             c.first.name, more, vi_id_format(&c.first.id, id));
+             c.first.name, more, ID_TEXT_OF(&c.first.id));
     return true;
 }
 
@@ -281,7 +281,6 @@ void envs_warn_of_absent(struct daemon *d, vi_time now, envs_guest_namer *name,
                          bool (*sleeps)(const struct daemon *d, const struct vi_id *host))
 {
     struct missed m = {.d = d, .name = name, .sleeps = sleeps};
-    char id[VI_ID_TEXT];
     if (now < d->envs->next_absent)
         return;
 
@@ -298,6 +297,5 @@ void envs_warn_of_absent(struct daemon *d, vi_time now, envs_guest_namer *name,
                 "%s%s is absent, and guests of %s may be down with it%s%s%s: `systemctl start "
                 "violin` there, or `violin revoke %.8s` if it is gone for good",
                 m.first.name, m.more ? ", like others," : "", m.env->def.name,
-                m.names[0] ? " (" : "", m.names, m.names[0] ? ")" : "",
-                vi_id_format(&m.first.id, id));
+                m.names[0] ? " (" : "", m.names, m.names[0] ? ")" : "", ID_TEXT_OF(&m.first.id));
 }

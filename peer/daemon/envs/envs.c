@@ -460,7 +460,6 @@ static bool has_room(struct daemon *d, char *why, size_t cap)
 static int check_new(struct daemon *d, const char *name, unsigned shares, char *why, size_t cap)
 {
     const struct env *e;
-    char bridge[ENV_BRIDGE_MAX];
     if (!env_name_valid(name))
         return vi_fail(
             VI_EINVAL, why, cap,
@@ -475,8 +474,7 @@ static int check_new(struct daemon *d, const char *name, unsigned shares, char *
         return vi_fail(VI_EEXIST, why, cap,
                        "there is an environment `%s` already, with the bridge %s: use that one, or "
                        "another name",
-                       name,
-                       e->def.bridge[0] ? e->def.bridge : env_bridge_name(&e->def.id, bridge));
+                       name, e->def.bridge[0] ? e->def.bridge : ENV_BRIDGE_OF(&e->def.id));
     return has_room(d, why, cap) ? 0 : VI_EFULL;
 }
 

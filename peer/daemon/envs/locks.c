@@ -27,14 +27,13 @@ static int check_env(struct daemon *d, const struct env *e, char *why, size_t ca
 
 int envs_check_guest_lock(struct daemon *d, const struct vi_id *guest, char *why, size_t cap)
 {
-    char typed[HV_FULL_NAME_MAX];
     struct found_guest g;
     if (!host_find_by_id(d, guest, &g) || (g.kept && g.kept->is.want == WANT_REMOVE))
         return 0;
 
     if (g.kept && g.kept->settings.locked)
         return vi_fail(VI_EREFUSED, why, cap, LOCKED_REFUSAL, g.name, "guest",
-                       host_guest_typed(d, guest, g.name, typed));
+                       GUEST_TYPED(d, guest, g.name));
     return check_env(d, envs_of_found(d, &g), why, cap);
 }
 

@@ -150,11 +150,10 @@ static uint32_t next_number(const struct daemon *d, const struct env_definition 
 
 void envs_number(struct daemon *d, struct env_definition *def)
 {
-    char bridge[ENV_BRIDGE_MAX];
     uint32_t n = next_number(d, def);
     do
         set_number(def, n++);
-    while (envs_by_bridge(d, env_bridge_name(&def->id, bridge)));
+    while (envs_by_bridge(d, ENV_BRIDGE_OF(&def->id)));
 }
 
 static const char *guest_of(struct daemon *d, const struct env *e)
@@ -168,7 +167,6 @@ static const char *guest_of(struct daemon *d, const struct env *e)
 /* Says what is wrong with an environment's name or its presence here, or returns false. */
 static bool trouble(struct daemon *d, const struct env *e, char *out, size_t cap)
 {
-    char bridge[ENV_BRIDGE_MAX], first[ENV_BRIDGE_MAX];
     const struct env *meant;
     if (e->removed && d->envs->hooks->withholds(d, &e->def.id)) {
         snprintf(out, cap,
@@ -220,8 +218,7 @@ static bool trouble(struct daemon *d, const struct env *e, char *out, size_t cap
     snprintf(out, cap,
              "several environments are called %s: the name means that with the bridge %s. If you "
              "don't need the other one, use `violin env remove %s`",
-             e->def.name, env_bridge_name(&meant->def.id, first),
-             env_bridge_name(&e->def.id, bridge));
+             e->def.name, ENV_BRIDGE_OF(&meant->def.id), ENV_BRIDGE_OF(&e->def.id));
     return true;
 }
 

@@ -152,7 +152,6 @@ static struct env_grant grant_with(struct env_grant g, const struct env_value *v
 int envs_part_set(struct daemon *d, struct env *e, const struct env_value *v, char *why, size_t cap)
 {
     unsigned record = env_part_record(v->part);
-    char bridge[ENV_BRIDGE_MAX];
 
     if (record == ENV_RECORD_RULES)
         return d->envs->hooks->set_rules(d, e, v, why, cap);
@@ -171,7 +170,7 @@ int envs_part_set(struct daemon *d, struct env *e, const struct env_value *v, ch
         return envs_set_grant(d, e, &g, why, cap);
     }
 
-    env_bridge_name(&e->def.id, bridge); /* its name may also be another environment's */
+    const char *bridge = ENV_BRIDGE_OF(&e->def.id); /* its name may also be another environment's */
     if (v->part == ENV_PART_ALLOWED)
         return envs_allow(d, bridge, v->domain, v->number, why, cap);
     return envs_limit(d, bridge, v->part, (unsigned)v->number, why, cap);

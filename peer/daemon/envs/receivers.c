@@ -34,9 +34,7 @@ bool envs_is_read_abroad(const struct env *e)
 
 static bool names_host(const struct env *e, const struct vi_id *host)
 {
-    char id[VI_ID_TEXT];
-
-    return env_receiver_may(&e->migration, vi_id_format(host, id)) == RECEIVER_RECOVERS;
+    return env_receiver_may(&e->migration, ID_TEXT_OF(host)) == RECEIVER_RECOVERS;
 }
 
 bool envs_may_recover(struct daemon *d, const struct env *e, const struct vi_id *host)

@@ -74,13 +74,12 @@ char *env_bridge_name(const struct vi_id *env, char out[ENV_BRIDGE_MAX])
 bool env_bridge_reads(const char *bridge, uint8_t id[ENV_BRIDGE_BYTES])
 {
     struct vi_id whole = {.b = {0}};
-    char name[ENV_BRIDGE_MAX];
     size_t n;
     if (strlen(bridge) != 3 + 2 * ENV_BRIDGE_BYTES ||
         sodium_hex2bin(whole.b, ENV_BRIDGE_BYTES, bridge + 3, 2 * ENV_BRIDGE_BYTES, NULL, &n, NULL))
         return false;
     memcpy(id, whole.b, ENV_BRIDGE_BYTES);
-    return !strcmp(env_bridge_name(&whole, name), bridge);
+    return !strcmp(ENV_BRIDGE_OF(&whole), bridge);
 }
 
 int env_record_verify(const uint8_t *data, size_t len, const uint8_t pk[32])

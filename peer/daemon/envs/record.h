@@ -274,6 +274,7 @@ void env_definition_identify(struct env_definition *d);
 /* The name of its bridge on every host: "vi-" and the first eight hex digits of the id. Returns
  * out. */
 char *env_bridge_name(const struct vi_id *env, char out[ENV_BRIDGE_MAX]);
+#define ENV_BRIDGE_OF(env) env_bridge_name(env, (char[ENV_BRIDGE_MAX]){""})
 /* Can this be such a name? Then `id` has the first bytes of the environment's id. */
 bool env_bridge_reads(const char *bridge, uint8_t id[ENV_BRIDGE_BYTES]);
 

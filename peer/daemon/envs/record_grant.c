@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/daemon/envs/record_internal.h"
 
 bool grant_owner_valid(const char *name)
@@ -80,17 +81,14 @@ bool grant_has_start_key(const struct env_grant *g, const uint8_t key[GRANT_KEY_
 int grant_node_number(const char *env, const char *guest)
 {
     size_t len = strlen(env);
+    uint64_t number;
     if (strncmp(guest, env, len) || guest[len] != '-')
         return -1;
 
     const char *rest = guest + len + 1;
     if (!strcmp(rest, "head"))
         return 0;
-
-    char *end;
-    long number = strtol(rest, &end, 10);
-    bool is_plain = rest[0] >= '1' && rest[0] <= '9' && !*end;
-    return is_plain && number <= GRANT_GUESTS_MAX ? (int)number : -1;
+    return rest[0] != '0' && vi_text_number(rest, GRANT_GUESTS_MAX, &number) ? (int)number : -1;
 }
 
 static struct vi_id hash_of_name(const char *guest)

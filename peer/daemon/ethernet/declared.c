@@ -47,11 +47,9 @@ void ethernet_declared_announce(struct daemon *d, const struct vi_id *env, const
 /* The guests on the environment's own bridge reached the LAN through another host until now. */
 static void announce_own(struct declared *b, const struct env *e)
 {
-    char own[ENV_BRIDGE_MAX];
-    env_bridge_name(&e->def.id, own);
     for (const struct hv_guest *g = host_first(b->d); g; g = host_next(b->d, g)) {
         for (unsigned k = 0; g->state == HV_RUNNING && k < g->n_vifs; k++)
-            if (!strcmp(g->vifs[k].bridge, own))
+            if (!strcmp(g->vifs[k].bridge, ENV_BRIDGE_OF(&e->def.id)))
                 ethernet_announce(b->d, &b->env, g->vifs[k].mac);
     }
 }

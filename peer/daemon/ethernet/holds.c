@@ -6,12 +6,12 @@
  * shown that it is behind the TAP, and is made to forget that if the guest resumes here. */
 #include "peer/daemon/ethernet/internal.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 
 #define LOOK_EVERY (2 * VI_MSEC)
 #define WAIT_MOST  (200 * VI_MSEC) /* the port that doesn't forward may be another guest's */
@@ -19,27 +19,20 @@
 
 static bool port_forwards(const char *bridge, const char *port)
 {
-    char path[96], state[2];
+    char state[2];
 
-    snprintf(path, sizeof path, "/sys/class/net/%.15s/brif/%.15s/state", bridge, port);
-    return !file_read_text(path, state, sizeof state) || state[0] == FORWARDING;
+    return !file_read_text(PATH_OF("/sys/class/net/%.15s/brif/%.15s/state", bridge, port), state,
+                           sizeof state) ||
+           state[0] == FORWARDING;
 }
 
 /* The kernel lets a port forward only a moment after it has got its carrier. */
 static bool all_ports_forward(const char *bridge)
 {
-    const struct dirent *port;
-    bool all = true;
-    char path[64];
-
-    snprintf(path, sizeof path, "/sys/class/net/%.15s/brif", bridge);
-    DIR *ports = opendir(path);
-    if (!ports)
-        return true;
-    while (all && (port = readdir(ports)))
-        all = port->d_name[0] == '.' || port_forwards(bridge, port->d_name);
-    closedir(ports);
-    return all;
+    EACH_NAME (port, PATH_OF("/sys/class/net/%.15s/brif", bridge))
+        if (!port_forwards(bridge, port.name))
+            return false;
+    return true;
 }
 
 /* ---- guests that run again, and whose frames wait for the bridge ---- */
@@ -119,10 +112,8 @@ void ethernet_holds_turn(struct daemon *d, vi_time now)
     s->next_release = now + LOOK_EVERY;
     for (unsigned i = s->n_releases; i-- > 0;) {
         struct release *r = &s->releases[i];
-        char bridge[ENV_BRIDGE_MAX];
 
-        env_bridge_name(&r->env, bridge);
-        if (now < r->until && (r->awaits_agent || !all_ports_forward(bridge)))
+        if (now < r->until && (r->awaits_agent || !all_ports_forward(ENV_BRIDGE_OF(&r->env))))
             continue;
         datapath_hold(d->datapath, &r->env, r->mac, DATAPATH_RELEASE);
         forget(s, r);

@@ -313,7 +313,6 @@ static void on_socket(void *arg, int err, const char *detail, const struct vi_id
 {
     struct daemon *d = ((struct asked *)arg)->d;
     struct lan *l = lan_asked(arg);
-    char bridge[ENV_BRIDGE_MAX];
     (void)env;
     if (!l && fd >= 0)
         close(fd);
@@ -331,8 +330,8 @@ static void on_socket(void *arg, int err, const char *detail, const struct vi_id
         return;
     }
     l->problem[0] = '\0';
-    env_bridge_name(&l->env, bridge);
-    attach_begin(&l->a, &d->me.id, l->rank, iface_in_bridge(l->iface, bridge), daemon_now());
+    attach_begin(&l->a, &d->me.id, l->rank, iface_in_bridge(l->iface, ENV_BRIDGE_OF(&l->env)),
+                 daemon_now());
 }
 
 static void ask_socket(struct lan *l)

@@ -384,11 +384,10 @@ void federation_record(struct daemon *d, unsigned kind, const struct vi_id *key)
 
 void federation_seed(struct seed *s, const struct cert *c, const struct mesh_addr *a)
 {
-    char text[MESH_ADDR_TEXT];
     memset(s, 0, sizeof *s);
     memcpy(s->ed, c->ed, CERT_KEY);
     memcpy(s->x, c->x, CERT_KEY);
-    snprintf(s->addr, sizeof s->addr, "%s", mesh_addr_format(a, text));
+    snprintf(s->addr, sizeof s->addr, "%s", ADDR_TEXT_OF(a));
 }
 
 /* If `advertise` has a full host name, the card has that: it stays right when the address changes.

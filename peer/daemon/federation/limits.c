@@ -2,9 +2,10 @@
  * reason. */
 #include "peer/daemon/federation/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+
+#include "peer/base/text.h"
 
 #define QUOTED(n) #n
 #define DIGITS(n) QUOTED(n)
@@ -12,11 +13,8 @@
 void federation_warn(struct daemon *d, const char *fmt, ...)
 {
     char text[WARNING_TEXT];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     daemon_warn(d, WARN_FEDERATION, "%s", text);
     daemon_warning_lapses(d, WARN_FEDERATION);
 }

@@ -50,8 +50,7 @@ static void warn_of(struct daemon *d, const struct kept_guest *g, unsigned more)
 {
     const struct env *e = envs_by_id(d, &g->is.env);
     bool made = g->is.origin == ORIGIN_MADE && e;
-    char name[HV_FULL_NAME_MAX];
-    host_guest_typed(d, &g->is.uuid, g->is.name, name);
+    const char *name = GUEST_TYPED(d, &g->is.uuid, g->is.name);
     bool is_own_node = made && !envs_is_foreign(d, e);
     const char *kind = is_own_node ? "env" : "guest", *of = is_own_node ? e->def.name : name;
     char what[HV_FULL_NAME_MAX + 80] = "";

@@ -136,10 +136,9 @@ static void add_present(char *out, const char *text, const struct hv_description
                         const struct here_places *at)
 {
     struct specs disks = specs_of(text, "disk"), vifs = specs_of(text, "vif");
-    char uuid[VI_UUID_TEXT];
 
     ADD(out, "\n# As Violin has the guest on this host:\nname = '%s'\nuuid = '%s'\n", d->name,
-        vi_uuid_format(&d->uuid, uuid));
+        UUID_TEXT_OF(&d->uuid));
     add_file(out, "kernel", at->kernel);
     add_file(out, "ramdisk", at->ramdisk);
 

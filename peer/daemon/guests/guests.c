@@ -114,14 +114,13 @@ void guests_free(struct daemon *d)
 static void load_rows(struct daemon *d, enum guest_row row)
 {
     struct store_rows r = store_rows(d->store, kind_of[row]);
-    char id[VI_ID_TEXT];
     while (store_next(&r)) {
         int err = keeper_load(d->keeper, row, &r.key, r.value, r.len);
         if (err)
             daemon_warn(d, WARN_GUEST,
                         "record %s of a guest that this host keeps can't be used: %s; the guest "
                         "isn't started",
-                        vi_id_format(&r.key, id), vi_strerror(err));
+                        ID_TEXT_OF(&r.key), vi_strerror(err));
     }
     daemon_store_check(d, r.err);
 }

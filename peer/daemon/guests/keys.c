@@ -17,14 +17,13 @@ bool guest_has_mac(const struct hv_description *g, const uint8_t mac[6])
 
 bool guest_disk_key(const struct hv_disk *k, bool only_writers, char out[GUEST_KEY])
 {
-    char digits[VI_ID_TEXT];
     struct storage_id id;
     struct vi_id hash;
     if (!storage_id_of(k, &id))
         return false;
 
     vi_id_hash(&hash, "violin shared disk", id.target, strlen(id.target), "", 0);
-    snprintf(out, GUEST_KEY, "%s:%s", only_writers ? "writes" : "has", vi_id_format(&hash, digits));
+    snprintf(out, GUEST_KEY, "%s:%s", only_writers ? "writes" : "has", ID_TEXT_OF(&hash));
     return true;
 }
 

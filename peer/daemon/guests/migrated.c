@@ -143,9 +143,8 @@ static void ended(struct daemon *d, struct kept_guest *g)
     if (guests_is_let_go(d, g))
         return;
 
-    char typed[HV_FULL_NAME_MAX];
     daemon_record(d, EVENT_OF_GUEST, g->is.name, "%s is off: `violin guest start %s` starts it",
-                  g->is.name, host_guest_typed(d, &g->is.uuid, g->is.name, typed));
+                  g->is.name, GUEST_TYPED(d, &g->is.uuid, g->is.name));
 }
 
 void guests_look(struct daemon *d, vi_time now)

@@ -85,9 +85,7 @@ bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m)
 bool guests_find_by_id(struct daemon *d, struct rpc_call *call, const struct vi_id *guest,
                        struct meant *m)
 {
-    char uuid[VI_UUID_TEXT];
-
-    return find_named(d, call, vi_uuid_format(guest, uuid), m) && is_not_left_to_xl(d, call, m);
+    return find_named(d, call, UUID_TEXT_OF(guest), m) && is_not_left_to_xl(d, call, m);
 }
 
 /* ---- guests that are off ---- */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/common/keeper/edited.h"
 #include "peer/daemon/envs/stored.h"
 #include "peer/daemon/guests/file_here.h"
@@ -79,7 +80,7 @@ static const char *obstacle_of(const struct disk_info *k)
 static void place_copy(struct writing *w, struct cfg_place *at, const struct hv_disk *disk)
 {
     const struct disk_info *k = copy_of(w->host, &disk->id);
-    char folder[STANDALONE_FOLDER], id[VI_ID_TEXT], file[sizeof folder + sizeof id + 8];
+    char folder[STANDALONE_FOLDER];
 
     if (obstacle_of(k)) {
         objections_refuse(w->found, "its disk %s %s", disk->vdev, obstacle_of(k));
@@ -88,12 +89,12 @@ static void place_copy(struct writing *w, struct cfg_place *at, const struct hv_
 
     bool is_volume = k->volume[0] == '/';
     standalone_disk_folder(w->host->config, folder);
-    snprintf(file, sizeof file, "%s/%s.img", folder, vi_id_format(&disk->id, id));
     at->qcow2 = disk_is_qcow2(&k->record);
     if (k->record.below[0])
         set_place(w, at, k->record.below);
     else
-        set_place(w, at, is_volume ? k->volume : file);
+        set_place(w, at,
+                  is_volume ? k->volume : PATH_OF("%s/%s.img", folder, ID_TEXT_OF(&disk->id)));
 
     /* Only Violin's device hides the rest of the volume's last extent. */
     if (is_volume && k->record.sectors % LVM_USUAL_EXTENT)

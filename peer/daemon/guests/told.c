@@ -20,8 +20,7 @@
 
 static size_t line(char *out, size_t cap, const struct vi_id *uuid, const char *name)
 {
-    char id[VI_UUID_TEXT];
-    return (size_t)snprintf(out, cap, "%s %s\n", vi_uuid_format(uuid, id), name);
+    return (size_t)snprintf(out, cap, "%s %s\n", UUID_TEXT_OF(uuid), name);
 }
 
 static bool visits(struct daemon *d, const struct kept_guest *g)

@@ -282,8 +282,7 @@ static void note(struct daemon *d, const struct asked *q, const struct whose_fou
     vi_time as_of = q->at - (vi_time)age_ms * VI_MSEC;
     bool old = f->state == WHOSE_RESTS || (f->state == WHOSE_RUNS && as_of < w->since);
     bool has = vi_id_equal(&f->uuid, &w->guest) ? has_it(d, &q->peer, f) : f->state == WHOSE_RUNS;
-    if (as_of < w->as_of)
-        w->as_of = as_of;
+    w->as_of = vi_earlier(w->as_of, as_of);
     if (!has || apart_guest_from(d, &w->guest, &q->peer) || (w->state != WHOSE_NONE && !w->old))
         return;
     w->state = f->state;

@@ -466,8 +466,8 @@ static void warn_of(struct daemon *d, const struct host_copy *c, const struct hv
                     unsigned more)
 {
     const struct conflict *cf = conflict_of(d, &c->guest, false);
-    char others[56] = "", host[2 * CERT_NAME_MAX + 2], typed[HV_FULL_NAME_MAX];
-    host_guest_typed(d, &g->uuid, g->name, typed);
+    char others[56] = "", host[2 * CERT_NAME_MAX + 2];
+    const char *typed = GUEST_TYPED(d, &g->uuid, g->name);
     snprintf(host, sizeof host, "%s", net_member_name(d, &c->host));
     if (more)
         snprintf(others, sizeof others, " (%u more are paused for the same reason)", more);

@@ -8,23 +8,17 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
-
-static int take_fd(int *fd)
-{
-    int it = *fd;
-    *fd = -1;
-    return it;
-}
+#include "peer/base/file.h"
 
 static void close_fd(int *fd)
 {
     if (*fd >= 0)
-        close(take_fd(fd));
+        close(file_take(fd));
 }
 
 static int fd_for(struct disk_line *l, enum disk_way way)
 {
-    return way == DISK_HASHES ? take_fd(&l->hash_fd) : fcntl(l->fd, F_DUPFD_CLOEXEC, 0);
+    return way == DISK_HASHES ? file_take(&l->hash_fd) : fcntl(l->fd, F_DUPFD_CLOEXEC, 0);
 }
 
 void disk_line_init(struct disk_line *l, const struct vi_id *id, const void *disk, size_t len)
@@ -116,8 +110,8 @@ bool disk_line_take(struct disk_line *l, int *fd, int *hashes)
     if (l->agent_fd < 0 || !l->stream[DISK_REPLIES - DISK_DATA].open || l->hash_fd >= 0)
         return false;
     l->asked = true;
-    *fd = take_fd(&l->agent_fd);
-    *hashes = take_fd(&l->agent_hash_fd);
+    *fd = file_take(&l->agent_fd);
+    *hashes = file_take(&l->agent_hash_fd);
     return true;
 }
 

@@ -52,9 +52,9 @@ int handover_disk_offer(struct daemon *d, const struct hv_description *desc,
             err = offer_one(d, &desc->disks[i], g, why, cap);
     if (!err && g->n_disks &&
         handover_disk_streams(d) + 2 * g->n_disks > BULK_STREAMS_MAX - STREAMS_ELSE) {
-        snprintf(why, cap, "at most %d disks can be copied to and from this host at a time",
-                 (BULK_STREAMS_MAX - STREAMS_ELSE) / 2);
-        err = VI_EFULL;
+        err = vi_fail(VI_EFULL, why, cap,
+                      "at most %d disks can be copied to and from this host at a time",
+                      (BULK_STREAMS_MAX - STREAMS_ELSE) / 2);
     }
     return err;
 }
@@ -281,7 +281,7 @@ size_t handover_disk_ask_lacks(struct daemon *d, const struct vi_id *guest, uint
         q.disk[q.n].since = k->record.by;
         q.disk[q.n++].sectors = k->record.sectors;
     }
-    n = q.n ? diskask_encode(&q, out, DISKASK_SIZE) : 0;
+    n = q.n ? encode_as(diskask, &q, out, DISKASK_SIZE) : 0;
     return n > 0 ? (size_t)n : 0;
 }
 
@@ -289,7 +289,7 @@ int handover_disk_lacks(struct daemon *d, const uint8_t *body, size_t len, uint8
 {
     struct diskask q;
     uint64_t lacks = 0;
-    if (diskask_decode(&q, body, len))
+    if (decode_as(diskask, &q, body, len))
         return VI_EPROTO;
     for (unsigned i = 0; i < q.n; i++) {
         const struct disk_info *k = host_disk(d, &q.disk[i].id);

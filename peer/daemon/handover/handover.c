@@ -14,6 +14,7 @@
 
 #include "overlay/bulk/leftovers.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/daemon/images/images.h"
 #include "peer/daemon/core/rpc_fields.h"
@@ -430,9 +431,7 @@ static void end_stream(struct daemon *d, const struct vi_id *id)
         net_dial_cancel(t->dial);
     if (t->incoming) /* it may be waiting for a new connection */
         bulk_server_cancel(net_bulk(d), t->incoming);
-    if (t->fd >= 0)
-        close(t->fd);
-    t->fd = -1;
+    file_close_once(&t->fd);
 }
 
 /* The decision to give the migration up is on the disk, so the guest belongs to this host again.
@@ -655,9 +654,7 @@ void handover_close(struct daemon *d)
         if (d->streams->transits[i].used) {
             if (d->streams->transits[i].dial)
                 net_dial_cancel(d->streams->transits[i].dial);
-            if (d->streams->transits[i].fd >= 0)
-                close(d->streams->transits[i].fd);
-            d->streams->transits[i].fd = -1;
+            file_close_once(&d->streams->transits[i].fd);
             handover_rounds_stream_ended(&d->streams->transits[i]);
         }
     disk_streams_close(d);
@@ -731,14 +728,13 @@ void handover_boot(struct daemon *d)
 void handover_record(struct daemon *d, const struct vi_id *id, const void *record, size_t len)
 {
     struct handover_event ev = {.kind = HANDOVER_EV_RECORD, .id = *id, .data = record, .len = len};
-    char text[VI_ID_TEXT];
     int err = handovers_step(d->handovers, daemon_now(), &ev);
     if (err)
         daemon_warn(
             d, WARN_GUEST,
             "the migration %s can't be continued from the journal: %s; if `xl list` shows a "
             "suspended guest here, and no other host has it, `xl unpause` lets it run",
-            vi_id_format(id, text), vi_strerror(err));
+            ID_TEXT_OF(id), vi_strerror(err));
 }
 
 void handover_records_end(struct daemon *d)

@@ -11,7 +11,7 @@ struct answer {
 };
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(diskask, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec diskask_codec = CODEC(diskask, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_LIST(diskask, disk, n, F_TUPLE(
         F_BYTES(diskask, disk[0].id),
@@ -22,16 +22,6 @@ static const struct codec answer_codec = CODEC(answer, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_UINT(answer, lacks, DISKASK_MOST * MOST_SECTORS)));
 /* clang-format on */
-
-int diskask_encode(const struct diskask *q, uint8_t *out, size_t cap)
-{
-    return codec_encode(&question_codec, q, out, cap);
-}
-
-int diskask_decode(struct diskask *q, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, q, data, len);
-}
 
 int diskask_answer_encode(uint64_t lacks, uint8_t *out, size_t cap)
 {

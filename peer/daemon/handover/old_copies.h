@@ -6,6 +6,7 @@
 
 #include <stddef.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/id.h"
 
 #define DISKASK_MOST 16  /* disks of a guest */
@@ -21,8 +22,7 @@ struct diskask {
 };
 
 /* Encoders return the length or VI_EFULL, decoders 0 or VI_EPROTO. */
-int diskask_encode(const struct diskask *q, uint8_t *out, size_t cap);
-int diskask_decode(struct diskask *q, const uint8_t *data, size_t len);
+extern const struct codec diskask_codec;
 /* lacks: sectors of all disks of which the host has no usable old copy. */
 int diskask_answer_encode(uint64_t lacks, uint8_t *out, size_t cap);
 int diskask_answer_decode(uint64_t *lacks, const uint8_t *data, size_t len);

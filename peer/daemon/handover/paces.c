@@ -147,7 +147,7 @@ int handover_pace_answer(struct daemon *d, const struct vi_id *from, const uint8
         return VI_EPROTO;
     memcpy(guest.b, body, len);
     s = paces_latest(&d->streams->paces, &guest, from);
-    return s ? pace_sample_encode(s, out, CALL_BODY_MAX) : VI_ENOTFOUND;
+    return s ? encode_as(pace_sample, s, out, CALL_BODY_MAX) : VI_ENOTFOUND;
 }
 
 /* ---- at the destination ---- */
@@ -157,7 +157,7 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
     struct asking *a = arg;
     struct pace_sample s;
 
-    if (!err && !pace_sample_decode(&s, body, len) && vi_id_equal(&s.guest, &a->guest) &&
+    if (!err && !decode_as(pace_sample, &s, body, len) && vi_id_equal(&s.guest, &a->guest) &&
         !s.too_busy)
         learn(a->d, &s, &a->from);
     free(a);

@@ -150,14 +150,13 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
                       bool with_lost)
 {
     bool source = v->role == HANDOVER_SOURCE;
-    char id[VI_ID_TEXT], uuid[VI_UUID_TEXT];
     const char *peer = net_member_name(d, &v->peer), *why = v->why;
     const struct moved *m = moved_of(d, v);
     uint64_t bytes = m ? m->bytes : handover_bytes(d, &v->id);
     vi_open_map(w);
-    put_text(w, "id", vi_id_format(&v->id, id));
+    put_text(w, "id", ID_TEXT_OF(&v->id));
     put_text(w, "guest", v->guest->name);
-    put_text(w, "uuid", vi_uuid_format(&v->guest->uuid, uuid));
+    put_text(w, "uuid", UUID_TEXT_OF(&v->guest->uuid));
     put_text(w, "role", source ? "source" : "destination");
     put_text(w, "from", source ? d->me.name : peer);
     put_text(w, "to", source ? peer : d->me.name);
@@ -202,9 +201,8 @@ static bool find_one(struct daemon *d, const char *text, struct handover_view *o
 {
     struct handover_view v;
     unsigned pos = 0, found = 0;
-    char id[VI_ID_TEXT];
     while (strlen(text) >= 4 && handover_next(d->handovers, &pos, &v))
-        if (!strncmp(vi_id_format(&v.id, id), text, strlen(text))) {
+        if (!strncmp(ID_TEXT_OF(&v.id), text, strlen(text))) {
             *out = v;
             found++;
         }

@@ -25,14 +25,6 @@ struct lent_disk {
 
 /* ---- disks ---- */
 
-/* Without the agent, reading fails, and the blocks come over the line. */
-static void on_lent(void *arg, int err, const char *detail)
-{
-    (void)arg;
-    (void)err;
-    (void)detail;
-}
-
 struct lender *lender_open(struct daemon *d)
 {
     struct disks *k = host_disks(d)->ops;
@@ -45,7 +37,8 @@ struct lender *lender_open(struct daemon *d)
     }
     atomic_init(&l->holders, 1);
     l->fd = sv[0];
-    (void)k->ops->lend(k, sv[1], on_lent, NULL);
+    /* Without the agent, reading fails, and the blocks come over the line. */
+    (void)k->ops->lend(k, sv[1], hv_ignore, NULL);
     return l;
 }
 

@@ -83,9 +83,8 @@ static void answer_with_handover(struct daemon *d, struct rpc_call *call, const 
                                  const struct vi_id *guest)
 {
     const struct hv_guest *g = host_guest(d, guest);
-    char text[VI_ID_TEXT];
     struct vi_writer *w = rpc_begin_map(call);
-    put_text(w, "handover", vi_id_format(id, text));
+    put_text(w, "handover", ID_TEXT_OF(id));
     if (g && g->pauses) {
         put_number(w, "pause_s", host_standstill_of(d, g));
         put_text_if_any(w, "why_not_live", hv_not_live_text(g->not_live));
@@ -622,12 +621,11 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     if (handover_awaits_scan(d, g))
         return vi_fail(call ? VI_EAGAIN : VI_ESTATE, why, cap,
                        "%s can't migrate yet: " HV_AWAITS_SCAN, g->name);
-    if ((net_is_foreign(d, peer) || net_foreign(d, peer, &cert)) && envs_joined_by(d, g)) {
-        snprintf(why, cap,
-                 "%s has network interfaces in several environments, so it stays in this domain",
-                 g->name);
-        return VI_EUNSUPPORTED;
-    }
+    if ((net_is_foreign(d, peer) || net_foreign(d, peer, &cert)) && envs_joined_by(d, g))
+        return vi_fail(
+            VI_EUNSUPPORTED, why, cap,
+            "%s has network interfaces in several environments, so it stays in this domain",
+            g->name);
     if (host_guest_protected(d, guest) && net_is_foreign(d, peer))
         return vi_fail(VI_EUNSUPPORTED, why, cap, "%s is protected, and %s is in another domain",
                        g->name, net_member_name(d, peer));

@@ -158,8 +158,7 @@ static void on_facts(void *arg, int err, const struct agent_facts *f)
 static void no_soft_reset(struct daemon *d, const struct vi_id *uuid)
 {
     const struct hv_guest *g = host_guest(d, uuid);
-    char text[VI_UUID_TEXT];
-    const char *name = g ? g->name : vi_uuid_format(uuid, text);
+    const char *name = g ? g->name : UUID_TEXT_OF(uuid);
     daemon_record(d, EVENT_OF_GUEST, name, "%s reboots instead of its soft reset (kexec): %s", name,
                   g && g->type != HV_HVM ? "Xen does that only for `type = \"hvm\"`"
                                          : "it failed, and the root process's log has the reason");
@@ -168,8 +167,7 @@ static void no_soft_reset(struct daemon *d, const struct vi_id *uuid)
 static void update_ignored(struct daemon *d, const struct vi_id *uuid)
 {
     const struct hv_guest *g = host_guest(d, uuid);
-    char text[VI_UUID_TEXT];
-    const char *name = g ? g->name : vi_uuid_format(uuid, text);
+    const char *name = g ? g->name : UUID_TEXT_OF(uuid);
 
     daemon_warn(d, WARN_LOST,
                 "%s loses the text of `xl config-update`, which only a reboot by `xl` applies: "

@@ -16,6 +16,7 @@ const char *host_disk_home(const struct daemon *d, const struct vi_id *disk);
 /* The name for a command that a message suggests, which must not hit a namesake. Returns out. */
 char *host_guest_typed(const struct daemon *d, const struct vi_id *guest, const char *name,
                        char out[HV_FULL_NAME_MAX]);
+#define GUEST_TYPED(d, uuid, name) host_guest_typed(d, uuid, name, (char[HV_FULL_NAME_MAX]){""})
 char *host_disk_typed(const struct daemon *d, const struct vi_id *disk, const char *name,
                       char out[HV_FULL_NAME_MAX]);
 

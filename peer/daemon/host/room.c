@@ -1,12 +1,13 @@
 /* Watches the file system of `state-dir`, and says what Violin has on it when it is full. */
 #include "peer/daemon/host/internal.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+
+#include "peer/base/system/folder.h"
 
 #define LOOK_EVERY  (2 * VI_SEC)
 #define COUNT_EVERY VI_MIN    /* each new text of a warning is an event */
@@ -20,17 +21,14 @@ static unsigned long long mib(uint64_t bytes)
 /* Of the files in a folder itself whose names begin so, and that are on that device. */
 static uint64_t bytes_in(const char *folder, const char *prefix, dev_t device)
 {
-    DIR *dir = opendir(folder);
-    const struct dirent *e;
     struct stat st;
     uint64_t bytes = 0;
-    while (dir && (e = readdir(dir)))
-        if (!strncmp(e->d_name, prefix, strlen(prefix)) &&
-            !fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) && S_ISREG(st.st_mode) &&
+
+    EACH_NAME (f, folder)
+        if (!strncmp(f.name, prefix, strlen(prefix)) &&
+            !fstatat(dirfd(f.dir), f.name, &st, AT_SYMLINK_NOFOLLOW) && S_ISREG(st.st_mode) &&
             st.st_dev == device)
             bytes += (uint64_t)st.st_blocks * 512;
-    if (dir)
-        closedir(dir);
     return bytes;
 }
 

@@ -72,7 +72,6 @@ static void look(struct fetching *f)
 
 static void over(struct fetching *f, const struct image_effect *fx)
 {
-    char hex[IMAGE_HASH_TEXT];
     struct event *ev;
     f->over = true;
     f->err = fx->err;
@@ -82,7 +81,7 @@ static void over(struct fetching *f, const struct image_effect *fx)
     for (unsigned i = 0; i < IMAGE_SOURCES; i++)
         if (image_fetch_source(f->core, i, &f->sources[f->n_sources]))
             f->n_sources++;
-    image_hash_format(f->hash, hex);
+    const char *hex = HASH_TEXT_OF(f->hash);
     if (fx->err)
         ev = daemon_event(f->d, EVENT_OF_IMAGE, f->name, "image %.12s%s%s can't be fetched: %s",
                           hex, f->name[0] ? " " : "", f->name, fx->why);
@@ -186,7 +185,6 @@ int image_get(struct daemon *d, const uint8_t hash[IMAGE_HASH], const char *name
               const struct vi_id *from, const struct vi_id *env, char *why, size_t cap)
 {
     struct fetching *f = image_getting(d, hash);
-    char hex[IMAGE_HASH_TEXT];
     if (image_here(d, hash))
         return VI_EEXIST;
     if (f && !f->over)
@@ -217,7 +215,7 @@ int image_get(struct daemon *d, const uint8_t hash[IMAGE_HASH], const char *name
         return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     f->used = true;
     daemon_event_done(d, daemon_event(d, EVENT_OF_IMAGE, f->name, "image %.12s is being fetched",
-                                      image_hash_format(hash, hex)));
+                                      HASH_TEXT_OF(hash)));
     return 0;
 }
 

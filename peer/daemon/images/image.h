@@ -29,6 +29,7 @@
 
 void image_hash(const void *data, size_t len, uint8_t out[IMAGE_HASH]);
 char *image_hash_format(const uint8_t hash[IMAGE_HASH], char out[IMAGE_HASH_TEXT]);
+#define HASH_TEXT_OF(hash) image_hash_format(hash, (char[IMAGE_HASH_TEXT]){""})
 /* Reads 64 hex digits. Returns 0 or VI_EINVAL. */
 int image_hash_parse(uint8_t hash[IMAGE_HASH], const char *text);
 /* A name has letters, also beyond ASCII, digits, blanks and . _ + - ( ), and begins with a letter

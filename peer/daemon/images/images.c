@@ -140,7 +140,6 @@ int image_look_up(struct daemon *d, const char *text, struct image_file **out, c
     struct images_daemon *im = d->images;
     struct image_file *found = NULL;
     size_t len = strlen(text);
-    char hex[IMAGE_HASH_TEXT];
 
     *out = NULL;
     if (!im->scanned)
@@ -160,7 +159,7 @@ int image_look_up(struct daemon *d, const char *text, struct image_file **out, c
 
     bool may_be_hash = !found && len >= DIGITS_LEAST;
     for (unsigned i = 0; may_be_hash && i < im->n; i++) {
-        if (strncasecmp(image_hash_format(im->files[i].hash, hex), text, len))
+        if (strncasecmp(HASH_TEXT_OF(im->files[i].hash), text, len))
             continue;
         if (found && differ(found, &im->files[i]))
             return vi_fail(
@@ -438,7 +437,7 @@ int images_needed(struct daemon *d, const struct hv_description *desc, const str
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
     unsigned n = image_of_description(desc, of);
     const struct vi_id *env = &desc->vifs[0].environment;
-    char hex[IMAGE_HASH_TEXT], no[IMAGE_WHY] = "";
+    char no[IMAGE_WHY] = "";
     int err = 0;
 
     for (unsigned i = 0; i < n; i++) {
@@ -452,16 +451,16 @@ int images_needed(struct daemon *d, const struct hv_description *desc, const str
         if (has_just_failed && (!from || vi_id_equal(&f->from, from)))
             return vi_fail(VI_ENOTFOUND, why, cap,
                            "its image %.12s isn't here and can't be fetched: %s",
-                           image_hash_format(of[i], hex), f->why);
+                           HASH_TEXT_OF(of[i]), f->why);
         if (image_get(d, of[i], NULL, from, env, no, sizeof no))
             return vi_fail(VI_ENOTFOUND, why, cap, "its image %.12s isn't here: %s",
-                           image_hash_format(of[i], hex), no);
+                           HASH_TEXT_OF(of[i]), no);
 
         f = image_getting(d, of[i]);
         image_get_view(f, &v);
         err = vi_fail(VI_EAGAIN, why, cap,
                       "its image %.12s " PHRASE_IMAGE_FETCHED " (%u %%): try again when it is here",
-                      image_hash_format(of[i], hex), v.chunks ? 100 * v.have / v.chunks : 0);
+                      HASH_TEXT_OF(of[i]), v.chunks ? 100 * v.have / v.chunks : 0);
     }
     return err;
 }

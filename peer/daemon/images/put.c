@@ -13,7 +13,6 @@
 int images_put(struct daemon *d, const uint8_t *bytes, size_t len, bool is_public, char *why,
                size_t cap)
 {
-    char path[CONFIG_TEXT + sizeof FILE_NAME];
     struct image_file made = {0}, *known;
 
     image_hash(bytes, len, made.hash);
@@ -22,8 +21,7 @@ int images_put(struct daemon *d, const uint8_t *bytes, size_t len, bool is_publi
         return 0;
     }
 
-    snprintf(path, sizeof path, "%s/" FILE_NAME, d->cfg.image_cache);
-    if (file_replace(path, bytes, len, 0) ||
+    if (file_replace(PATH_OF("%s/" FILE_NAME, d->cfg.image_cache), bytes, len, 0) ||
         image_store_take(d->cfg.image_cache, FILE_NAME, &made, NULL))
         return vi_fail(VI_EIO, why, cap, "nothing can be written to %.100s: is its disk full?",
                        d->cfg.image_cache);

@@ -16,8 +16,7 @@
 
 static void put_hash(struct vi_writer *w, const uint8_t hash[IMAGE_HASH])
 {
-    char hex[IMAGE_HASH_TEXT];
-    put_text(w, "hash", image_hash_format(hash, hex));
+    put_text(w, "hash", HASH_TEXT_OF(hash));
 }
 
 static const char *state_of(const struct image_file *f)
@@ -155,12 +154,11 @@ static void write_coming(struct daemon *d, struct vi_writer *w, struct fetching 
 
 static struct fetching *fetch_by_text(struct daemon *d, const char *text)
 {
-    char hex[IMAGE_HASH_TEXT];
     for (unsigned i = 0; i < IMAGE_FETCHES; i++) {
         struct fetching *f = &d->images->fetch[i];
-        if (f->used && (!strcmp(f->name, text) ||
-                        (strlen(text) >= 8 &&
-                         !strncasecmp(image_hash_format(f->hash, hex), text, strlen(text)))))
+        if (f->used &&
+            (!strcmp(f->name, text) ||
+             (strlen(text) >= 8 && !strncasecmp(HASH_TEXT_OF(f->hash), text, strlen(text)))))
             return f;
     }
     return NULL;
@@ -552,7 +550,6 @@ static void on_taken(uv_work_t *req, int status)
     struct taking *t = req->data;
     struct daemon *d = t->d;
     struct image_file *f = &t->im->adding.f;
-    char hex[IMAGE_HASH_TEXT];
     (void)status;
     t->im->jobs--;
     t->im->adding.busy = false;
@@ -570,7 +567,7 @@ static void on_taken(uv_work_t *req, int status)
         keep_names(image_here(d, f->hash), &kept);
         image_keep(d, &kept);
         daemon_event_done(d, daemon_event(d, EVENT_OF_IMAGE, f->name, "image %.12s %s was added",
-                                          image_hash_format(f->hash, hex), f->name));
+                                          HASH_TEXT_OF(f->hash), f->name));
     }
     free(t);
 }

@@ -1,7 +1,6 @@
 /* Image files in the cache folder and in image-dirs: see store.h. */
 #include "peer/daemon/images/store.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -16,16 +15,11 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/system/folder.h"
 #include "peer/daemon/images/digest.h"
 
-#define PATH_CAP (PATH_MAX + 512)
-
-static void path_of(char out[PATH_CAP], const char *folder, const uint8_t hash[IMAGE_HASH],
-                    const char *before, const char *after)
-{
-    char hex[IMAGE_HASH_TEXT];
-    snprintf(out, PATH_CAP, "%s/%s%s%s", folder, before, image_hash_format(hash, hex), after);
-}
+#define FILE_OF(folder, hash, before, after)                                                       \
+    PATH_OF("%s/%s%s%s", folder, before, HASH_TEXT_OF(hash), after)
 
 static void say(char *why, size_t cap, const char *what)
 {
@@ -46,26 +40,13 @@ int image_store_open(const char *folder, char *why, size_t cap)
 
 static uint8_t *read_manifest(const char *folder, const uint8_t hash[IMAGE_HASH], size_t *len)
 {
-    char path[PATH_CAP];
-    struct stat st;
+    uint8_t *m = file_load(FILE_OF(folder, hash, ".", ".manifest"), IMAGE_MANIFEST_MAX, len);
     uint64_t size;
-    uint8_t *m = NULL;
-    int fd;
-    path_of(path, folder, hash, ".", ".manifest");
-    fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (fd < 0)
-        return NULL;
-    if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0 &&
-        st.st_size <= IMAGE_MANIFEST_MAX)
-        m = malloc((size_t)st.st_size);
-    if (m && (!file_read_all_at(fd, m, (size_t)st.st_size, 0) ||
-              image_manifest_check(m, (size_t)st.st_size, &size))) {
-        free(m);
-        m = NULL;
-    }
-    close(fd);
-    *len = m ? (size_t)st.st_size : 0;
-    return m;
+    if (m && !image_manifest_check(m, *len, &size))
+        return m;
+
+    free(m);
+    return NULL;
 }
 
 /* Writes a complete manifest or none. It isn't synced to the disk, since it can be made again from
@@ -73,9 +54,7 @@ static uint8_t *read_manifest(const char *folder, const uint8_t hash[IMAGE_HASH]
 static int write_manifest(const char *folder, const uint8_t hash[IMAGE_HASH], const uint8_t *m,
                           size_t len)
 {
-    char path[PATH_CAP];
-    path_of(path, folder, hash, ".", ".manifest");
-    return file_replace(path, m, len, FILE_PUBLIC);
+    return file_replace(FILE_OF(folder, hash, ".", ".manifest"), m, len, FILE_PUBLIC);
 }
 
 /* Reads a whole file of this size and computes its hash, and those of its chunks in the manifest m.
@@ -273,9 +252,9 @@ static bool is_old(const char *path)
 static void scan_hidden(const char *folder, const char *name, uint8_t parts[][IMAGE_HASH],
                         unsigned *n_parts)
 {
-    char path[PATH_CAP], hex[IMAGE_HASH_TEXT];
+    char hex[IMAGE_HASH_TEXT];
     uint8_t hash[IMAGE_HASH];
-    snprintf(path, sizeof path, "%s/%s", folder, name);
+    const char *path = PATH_OF("%s/%s", folder, name);
     if (!strncmp(name, ".add-", 5)) {
         if (is_old(path))
             unlink(path);
@@ -294,23 +273,20 @@ static void scan_hidden(const char *folder, const char *name, uint8_t parts[][IM
 static void scan_folder(struct scan *s, const char *folder, bool cache, uint8_t parts[][IMAGE_HASH],
                         unsigned *n_parts)
 {
-    char base[PATH_MAX], path[PATH_CAP];
+    char base[PATH_MAX];
     uint8_t hash[IMAGE_HASH];
-    struct dirent *e;
-    DIR *d = realpath(folder, base) ? opendir(base) : NULL;
-    if (!d)
+    if (!realpath(folder, base))
         return;
-    while ((e = readdir(d))) {
-        if (e->d_name[0] == '.') {
-            if (cache)
-                scan_hidden(folder, e->d_name, parts, n_parts);
-            continue;
-        }
-        snprintf(path, sizeof path, "%s/%s", cache ? folder : base, e->d_name);
-        if (strlen(path) < IMAGE_PATH_MAX && (!cache || image_hash_parse(hash, e->d_name) == 0))
+
+    EACH_NAME (f, base) {
+        const char *path = PATH_OF("%s/%s", cache ? folder : base, f.name);
+
+        if (f.name[0] == '.' && cache)
+            scan_hidden(folder, f.name, parts, n_parts);
+        else if (f.name[0] != '.' && strlen(path) < IMAGE_PATH_MAX &&
+                 (!cache || image_hash_parse(hash, f.name) == 0))
             scan_file(s, path, cache ? hash : NULL);
     }
-    closedir(d);
 }
 
 unsigned image_store_scan(const char *folder, const char *const *dirs, unsigned n_dirs,
@@ -340,17 +316,16 @@ static int settle(const char *folder, int fd, const char *from, const char *to)
 int image_store_take(const char *folder, const char *file, struct image_file *f,
                      struct image_progress *p)
 {
-    char path[PATH_CAP];
     struct stat st;
     int fd, err;
-    snprintf(path, sizeof path, "%s/%s", folder, file);
+    const char *path = PATH_OF("%s/%s", folder, file);
     fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return VI_ENOTFOUND;
     err = look_at(folder, fd, f, p);
     if (!err) {
-        char to[PATH_CAP];
-        path_of(to, folder, f->hash, "", "");
+        const char *to = FILE_OF(folder, f->hash, "", "");
+
         err = settle(folder, fd, path, to);
         snprintf(f->path, sizeof f->path, "%.*s", (int)sizeof f->path - 1, to);
         f->cached = true;
@@ -401,13 +376,12 @@ int image_store_copy(const char *folder, const char *path, uint64_t size, struct
                      struct image_progress *p, char *why, size_t cap)
 {
     static const char name[] = ".add-of-a-guest";
-    char copy[PATH_CAP];
     struct stat st;
     int from = open_regular(path, &st, why, cap), to, err = VI_EIO;
     if (from < 0)
         return VI_EIO;
 
-    snprintf(copy, sizeof copy, "%s/%s", folder, name);
+    const char *copy = PATH_OF("%s/%s", folder, name);
     unlink(copy);
     to = open(copy, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (to < 0 || !copy_bytes(from, to, size, p))
@@ -452,10 +426,9 @@ static int find_kept(const struct image_part *part, const uint8_t *manifest, uin
 int image_part_open(struct image_part *part, const char *folder, const uint8_t hash[IMAGE_HASH],
                     const uint8_t *manifest, size_t len, uint8_t *kept, char *why, size_t cap)
 {
-    char path[PATH_CAP];
     uint64_t size;
     int fd;
-    path_of(path, folder, hash, ".", ".part");
+    const char *path = FILE_OF(folder, hash, ".", ".part");
     if (image_manifest_check(manifest, len, &size))
         return VI_EPROTO;
     fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
@@ -498,15 +471,14 @@ int image_part_put(const struct image_part *part, const uint8_t *manifest, uint3
 int image_part_finish(const struct image_part *part, const char *folder,
                       const uint8_t hash[IMAGE_HASH], struct image_file *f, char *why, size_t cap)
 {
-    char path[PATH_CAP], to[PATH_CAP];
     uint8_t is[IMAGE_HASH], *m;
     struct stat st;
     size_t len;
     int err = image_digest_finish(part->digest, is);
     if (!err && memcmp(is, hash, IMAGE_HASH))
         return VI_EAUTH;
-    path_of(path, folder, hash, ".", ".part");
-    path_of(to, folder, hash, "", "");
+    const char *path = FILE_OF(folder, hash, ".", ".part");
+    const char *to = FILE_OF(folder, hash, "", "");
     if (!err)
         err = settle(folder, part->fd, path, to);
     if (err || fstat(part->fd, &st)) {
@@ -528,14 +500,10 @@ int image_part_finish(const struct image_part *part, const char *folder,
 
 void image_part_remove(const char *folder, const uint8_t hash[IMAGE_HASH])
 {
-    char path[PATH_CAP];
-    path_of(path, folder, hash, ".", ".part");
-    unlink(path);
-    path_of(path, folder, hash, "", "");
-    if (access(path, F_OK) == 0)
+    unlink(FILE_OF(folder, hash, ".", ".part"));
+    if (access(FILE_OF(folder, hash, "", ""), F_OK) == 0)
         return; /* its manifest stays */
-    path_of(path, folder, hash, ".", ".manifest");
-    unlink(path);
+    unlink(FILE_OF(folder, hash, ".", ".manifest"));
 }
 
 /* ---- room ---- */
@@ -551,20 +519,16 @@ int image_store_free(const char *folder, uint64_t *bytes)
 
 uint64_t image_store_used(const char *folder, const uint8_t but[IMAGE_HASH])
 {
-    char path[PATH_CAP], part[PATH_CAP];
+    const char *part = FILE_OF(folder, but, ".", ".part");
     uint64_t n = 0;
-    struct dirent *e;
     struct stat st;
-    DIR *d = opendir(folder);
-    if (!d)
-        return 0;
-    path_of(part, folder, but, ".", ".part");
-    while ((e = readdir(d))) {
-        snprintf(path, sizeof path, "%s/%s", folder, e->d_name);
+
+    EACH_NAME (f, folder) {
+        const char *path = PATH_OF("%s/%s", folder, f.name);
+
         if (strcmp(path, part) && lstat(path, &st) == 0 && S_ISREG(st.st_mode))
             n += (uint64_t)st.st_blocks * 512;
     }
-    closedir(d);
     return n;
 }
 
@@ -591,9 +555,7 @@ int image_store_choose(const struct image_file *files, unsigned n_files, const b
 
 int image_store_remove(const char *folder, const uint8_t hash[IMAGE_HASH])
 {
-    char path[PATH_CAP];
-    path_of(path, folder, hash, "", "");
-    if (unlink(path))
+    if (unlink(FILE_OF(folder, hash, "", "")))
         return errno == ENOENT ? VI_ENOTFOUND : VI_EIO;
     image_part_remove(folder, hash);
     return 0;

@@ -64,7 +64,6 @@ static void copied(uv_work_t *req, int status)
 {
     struct take_job *j = req->data;
     struct daemon *d = j->d;
-    char hex[IMAGE_HASH_TEXT];
 
     (void)status;
     if (j->err || j->im->closing) {
@@ -76,7 +75,7 @@ static void copied(uv_work_t *req, int status)
     if (!image_here(d, j->image.hash)) {
         image_keep(d, &j->image);
         daemon_event_done(d, daemon_event(d, EVENT_OF_IMAGE, "", "%.120s is now the image %.12s",
-                                          j->file.path, image_hash_format(j->image.hash, hex)));
+                                          j->file.path, HASH_TEXT_OF(j->image.hash)));
     }
     host_look_again(d);
     job_ends(j, IMAGE_NO_TROUBLE, COPY_AGAIN);

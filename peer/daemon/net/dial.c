@@ -122,13 +122,13 @@ static void end_dial(struct dial *l, int err, const char *why, uint64_t bytes)
  * lets no TCP through. */
 static void end_unopened(struct dial *l, int err, const char *why)
 {
-    char text[160], at[MESH_ADDR_TEXT];
+    char text[160];
     struct mesh_addr to;
     bool likely;
     if (l->silent && address_of(l->d, &l->peer, &to, &likely)) {
         snprintf(text, sizeof text,
                  "%s can't be reached by TCP at %s: firewalls must allow TCP and UDP on that port",
-                 net_member_name(l->d, &l->peer), mesh_addr_format(&to, at));
+                 net_member_name(l->d, &l->peer), ADDR_TEXT_OF(&to));
         why = text;
     }
     end_dial(l, err, why, 0);

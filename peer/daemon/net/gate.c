@@ -22,9 +22,8 @@ static bool passes(struct daemon *d, const struct vi_id *from, unsigned who, con
         may = known && d->net->hooks->foreign.sender(d, from, p.cert, who) & who;
 
 #ifdef VIOLIN_FAULTS
-    char id[VI_ID_TEXT];
     if (getenv("VIOLIN_SENDS"))
-        vi_log(VI_LOG_INFO, "gate", "%s %u of %s %s", what, number, vi_id_format(from, id),
+        vi_log(VI_LOG_INFO, "gate", "%s %u of %s %s", what, number, ID_TEXT_OF(from),
                may ? "passes" : "is refused");
 #else
     (void)what, (void)number;

@@ -2,7 +2,6 @@
 #include "peer/daemon/net/interfaces.h"
 
 #include <arpa/inet.h>
-#include <dirent.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
@@ -13,8 +12,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/file.h"
-
-#define PATH 320
+#include "peer/base/system/folder.h"
 
 /* Flags of /proc/net/if_inet6, from linux/if_addr.h: the address changes every day, failed the
  * check for duplicates, or is about to go. */
@@ -22,41 +20,30 @@
 
 static bool exists(const char *sys, const char *name, const char *what)
 {
-    char path[PATH];
-    snprintf(path, sizeof path, "%s/%s/%s", sys, name, what);
-    return access(path, F_OK) == 0;
+    return access(PATH_OF("%s/%s/%s", sys, name, what), F_OK) == 0;
 }
 
 /* Does a cable or a network beyond this host end in this port of a bridge? A VLAN or a bond names
  * the interface below it in a link `lower_NAME`. */
 static bool leads_out(const char *sys, const char *port)
 {
-    char path[PATH];
-
-    snprintf(path, sizeof path, "%s/%s", sys, port);
-    return exists(sys, port, "device") || file_count(path, "lower_*", NULL, 0);
+    return exists(sys, port, "device") ||
+           file_count(PATH_OF("%s/%s", sys, port), "lower_*", NULL, 0);
 }
 
 static bool inner_bridge(const char *sys, const char *name)
 {
-    char path[PATH];
-    struct dirent *e;
-    bool out = false;
-    DIR *dir;
-    snprintf(path, sizeof path, "%s/%s/brif", sys, name);
-    dir = opendir(path);
-    while (dir && !out && (e = readdir(dir)))
-        out = e->d_name[0] != '.' && leads_out(sys, e->d_name);
-    if (dir)
-        closedir(dir);
-    return dir && !out;
+    EACH_NAME (port, PATH_OF("%s/%s/brif", sys, name))
+        if (leads_out(sys, port.name))
+            return false;
+    return exists(sys, name, "brif");
 }
 
 /* A virtual network over other ones, by the type that the kernel names. */
 static bool overlay_network(const char *sys, const char *name)
 {
-    char path[PATH];
-    snprintf(path, sizeof path, "%s/%s/uevent", sys, name);
+    const char *path = PATH_OF("%s/%s/uevent", sys, name);
+
     return file_has(path, "DEVTYPE=vxlan\n") || file_has(path, "DEVTYPE=geneve\n") ||
            file_has(path, "DEVTYPE=wireguard\n");
 }
@@ -89,18 +76,6 @@ enum interface_rank interface_rank(const char *sys, const char *name, unsigned f
 
 /* ---- the list ---- */
 
-static void from(struct mesh_addr *a, const struct sockaddr *s)
-{
-    struct sockaddr_storage ss = {0};
-    memset(a, 0, sizeof *a);
-    if (!s || (s->sa_family != AF_INET && s->sa_family != AF_INET6))
-        return;
-    memcpy(&ss, s,
-           s->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6));
-    netaddr_from_sockaddr(a, &ss);
-    a->port = 0;
-}
-
 static unsigned bits(const struct mesh_addr *mask)
 {
     unsigned n = 0;
@@ -130,11 +105,12 @@ static bool read_one(struct interface_address *a, const struct ifaddrs *i)
 {
     struct mesh_addr mask;
     memset(a, 0, sizeof *a);
-    from(&a->addr, i->ifa_addr);
+    netaddr_from_sockaddr(&a->addr, i->ifa_addr);
+    a->addr.port = 0;
     if (!a->addr.family || netaddr_is_loopback(&a->addr) ||
         (a->addr.family == 6 && (link_local(&a->addr) || unstable(&a->addr))))
         return false;
-    from(&mask, i->ifa_netmask);
+    netaddr_from_sockaddr(&mask, i->ifa_netmask);
     a->prefix = bits(&mask);
     if (a->addr.family == 4 && (i->ifa_flags & IFF_BROADCAST) && a->prefix < 31) {
         /* the last address of the network; `ip address add` doesn't set ifa_broadaddr */

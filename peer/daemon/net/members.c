@@ -113,7 +113,7 @@ static const char *change_sentence(const struct gossip_effect *fx, const char **
 
 void net_members_changed(struct daemon *d, const struct gossip_effect *fx)
 {
-    char name[2 * CERT_NAME_MAX + 2], id[VI_ID_TEXT];
+    char name[2 * CERT_NAME_MAX + 2];
     const char *word, *says = change_sentence(fx, &word);
     struct gossip_gauges g;
     const struct doubt *b;
@@ -122,8 +122,7 @@ void net_members_changed(struct daemon *d, const struct gossip_effect *fx)
     snprintf(name, sizeof name, "%s", net_member_name(d, &fx->id));
     gossip_gauges(d->gossip, &g);
     b = doubts_note(d->net->doubts, fx, name, now, vi_clock_wall(), g.health);
-    vi_log(VI_LOG_DEBUG, "gossip", "%s: %s", vi_id_format(&fx->id, id),
-           gossip_change_text(fx->change));
+    vi_log(VI_LOG_DEBUG, "gossip", "%s: %s", ID_TEXT_OF(&fx->id), gossip_change_text(fx->change));
     if (says && fx->state != GOSSIP_ALIVE && d->net->hooks->sleeps(d, &fx->id)) {
         says = fx->change == GOSSIP_SUSPECTED ? NULL : "is asleep";
         word = "asleep";

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/net/dial.h"
@@ -37,8 +38,7 @@ static void on_up(void *arg, const struct vi_id *peer, const struct cert *cert,
                   const struct mesh_addr *addr)
 {
     struct daemon *d = arg;
-    char text[MESH_ADDR_TEXT];
-    vi_log(VI_LOG_DEBUG, "mesh", "session with %s at %s", cert->host, mesh_addr_format(addr, text));
+    vi_log(VI_LOG_DEBUG, "mesh", "session with %s at %s", cert->host, ADDR_TEXT_OF(addr));
     daemon_warn(d, WARN_REFUSED, NULL);
     net_twins_spoke(d);
     net_nearby_found(d, peer, addr);
@@ -53,8 +53,7 @@ bool net_clock_doubted(const struct daemon *d)
 static void on_down(void *arg, const struct vi_id *peer, enum mesh_down why, int err)
 {
     struct daemon *d = arg;
-    char id[VI_ID_TEXT];
-    vi_id_format(peer, id);
+    const char *id = ID_TEXT_OF(peer);
     if (why == MESH_DOWN_REFUSED)
         d->net->refused_at = daemon_now();
     if (why == MESH_DOWN_REFUSED && err == VI_EEXPIRED)
@@ -76,7 +75,7 @@ static void on_admission(void *arg, const struct mesh_effect *fx)
     struct daemon *d = arg;
     struct mesh_event ev = {.kind = MESH_EV_ADMISSION_REPLY};
     uint8_t out[JOIN_MAX];
-    char admitted[CERT_NAME_MAX + 1], text[MESH_ADDR_TEXT];
+    char admitted[CERT_NAME_MAX + 1];
     size_t len = d->net->hooks->admission(d, fx, out, admitted);
     if (len == 0)
         return;
@@ -86,7 +85,7 @@ static void on_admission(void *arg, const struct mesh_effect *fx)
     mesh_step(mesh_io_core(d->mesh), daemon_now(), &ev);
     if (admitted[0])
         daemon_tell(d, EVENT_OF_ADMITTED, admitted, "%s at %s was admitted to the domain", admitted,
-                    mesh_addr_format(&fx->addr, text));
+                    ADDR_TEXT_OF(&fx->addr));
 }
 
 static void calls_send(void *arg, const struct vi_id *peer, const uint8_t *data, size_t len)
@@ -240,8 +239,7 @@ static bool only_v6(const struct daemon *d)
         v6 += a[i].addr.family == 6;
     }
     fd = v6 ? socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return fd >= 0;
 }
 

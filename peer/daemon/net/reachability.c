@@ -103,7 +103,7 @@ static void why_text(struct daemon *d, const struct mesh_path_info *p, bool know
 static void write_row(struct daemon *d, struct vi_writer *w, const struct row *r, vi_time now)
 {
     struct mesh_path_info p;
-    char text[MESH_ADDR_TEXT], why[160];
+    char why[160];
     bool known = mesh_path_find(mesh_io_core(d->mesh), &r->id, &p), loss = p.probes >= PROBES_FEW;
     bool retry = p.kind == MESH_PATH_RELAYED && p.retry != VI_NEVER && p.retry > now;
     why_text(d, &p, known, why, sizeof why);
@@ -116,7 +116,7 @@ static void write_row(struct daemon *d, struct vi_writer *w, const struct row *r
     if (p.kind == MESH_PATH_RELAYED)
         put_text(w, "via", net_member_name(d, &p.relay));
     if (p.addr.family)
-        put_text(w, "address", mesh_addr_format(&p.addr, text));
+        put_text(w, "address", ADDR_TEXT_OF(&p.addr));
     if (p.rtt)
         put_number(w, "rtt_ms", (double)((p.rtt + 9) / 10) / 100);
     if (loss)
@@ -163,10 +163,8 @@ static bool next_row(struct daemon *d, struct walk *at, struct row *r)
 
 static bool is_asked(const struct row *r, const char *want)
 {
-    char id[VI_ID_TEXT];
     size_t n = strlen(want);
-    vi_id_format(&r->id, id);
-    return n == 0 || !strcmp(r->name, want) || (n >= 8 && !strncmp(id, want, n));
+    return n == 0 || !strcmp(r->name, want) || (n >= 8 && !strncmp(ID_TEXT_OF(&r->id), want, n));
 }
 
 void net_do_reachability(struct daemon *d, struct rpc_call *call)

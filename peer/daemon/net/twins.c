@@ -20,6 +20,7 @@
 
 #include "gossip/member_meta.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/version.h"
 
@@ -42,8 +43,8 @@ static void on_send(void *arg, const struct mesh_addr *to, const uint8_t data[TW
 static void write_copy_of(struct daemon *d)
 {
     char text[MESH_ADDR_TEXT + 1], why[300];
-    mesh_addr_format(&d->net->twins.original, text);
-    strcat(text, "\n");
+
+    snprintf(text, sizeof text, "%s\n", ADDR_TEXT_OF(&d->net->twins.original));
     if (identity_write_file(d->cfg.state_dir, FILE_NAME, text, strlen(text), why, sizeof why))
         daemon_warn(d, WARN_STORE, "%s", why);
     else
@@ -132,7 +133,6 @@ static void fall_silent(struct daemon *d)
 {
     struct net_twins *x = &d->net->twins;
     struct mesh_peer_info p;
-    char at[MESH_ADDR_TEXT];
     x->copy = x->t.me.copy = true;
     x->t.me.spoke = false; /* the original knows it by now, and needs to start again only once */
     mesh_io_mute(d->mesh);
@@ -140,7 +140,7 @@ static void fall_silent(struct daemon *d)
         mesh_io_forget(d->mesh, &p.id);
     daemon_tell(d, EVENT_OF_COPY, d->me.name,
                 "this host is a copy of %s at %s, and is silent from now on", d->me.name,
-                mesh_addr_format(&x->original, at));
+                ADDR_TEXT_OF(&x->original));
 }
 
 static void judge_which_is_copy(struct daemon *d)
@@ -156,9 +156,7 @@ static void judge_which_is_copy(struct daemon *d)
         if (x->written)
             start_again(d);
     } else if (x->copy && x->t.other.copy) { /* the original has gone, and only copies are left */
-        char path[CONFIG_TEXT + sizeof FILE_NAME + 1];
-        snprintf(path, sizeof path, "%s/%s", d->cfg.state_dir, FILE_NAME);
-        if (unlink(path) == 0 || errno == ENOENT)
+        if (unlink(PATH_OF("%s/%s", d->cfg.state_dir, FILE_NAME)) == 0 || errno == ENOENT)
             start_again(d);
     } else if (x->t.other.spoke && !x->repair_at)
         x->repair_at = daemon_now() + REPAIR_IN;
@@ -228,14 +226,13 @@ static void warn_of_others(struct daemon *d)
 {
     struct gossip_member m;
     struct mesh_addr at;
-    char text[MESH_ADDR_TEXT];
     size_t pos = 0;
     while (gossip_member_next(d->gossip, &pos, &m))
         if (copy_of_member(&m, &at)) {
             daemon_warn(d, WARN_COPY,
                         "the machine at %s is a copy of %s, with the same keys, and stays silent. "
                         "Make it a host of its own: `violin join --new TOKEN` there",
-                        mesh_addr_format(&at, text), m.name);
+                        ADDR_TEXT_OF(&at), m.name);
             return;
         }
     daemon_warn(d, WARN_COPY, NULL);
@@ -245,14 +242,13 @@ static void warn_of_twin(struct daemon *d, vi_time now)
 {
     struct net_twins *x = &d->net->twins;
     static const struct mesh_addr none;
-    char at[MESH_ADDR_TEXT];
     if (x->copy) {
         daemon_warn(
             d, WARN_COPY,
             "this host is a copy of %s at %s, with the same keys, and stays silent. Make it "
             "a host of its own: `systemctl stop violin`, then `violin join --new TOKEN` "
             "with a token of `violin invite` there",
-            d->me.name, mesh_addr_format(&x->original, at));
+            d->me.name, ADDR_TEXT_OF(&x->original));
         return;
     }
     if (x->foreign >= FOREIGN_MOST && !x->t.heard && now - x->foreign_since < 2 * VI_MIN) {
@@ -260,7 +256,7 @@ static void warn_of_twin(struct daemon *d, vi_time now)
         daemon_warn(d, WARN_COPY,
                     "a machine at %s seems to have the keys of this host, but doesn't answer: stop "
                     "violin on the one that is the copy, and use `violin join --new TOKEN` there",
-                    mesh_addr_format(&x->foreign_at, at));
+                    ADDR_TEXT_OF(&x->foreign_at));
         return;
     }
     tell_all(d, x->t.heard && now - x->t.heard < TOLD_FOR ? &x->t.other_at : &none);

@@ -54,11 +54,10 @@ static void retire(struct operations *all, struct running *r)
 
 void operations_new_id(struct daemon *d, char id[OPERATION_ID])
 {
-    char host[VI_ID_TEXT];
     uint32_t own;
 
     vi_rng_bytes(&d->rng, &own, sizeof own);
-    snprintf(id, OPERATION_ID, "%.*s%08x", HOST_DIGITS, vi_id_format(&d->me.id, host), own);
+    snprintf(id, OPERATION_ID, "%.*s%08x", HOST_DIGITS, ID_TEXT_OF(&d->me.id), own);
 }
 
 struct running *operations_add(struct daemon *d, unsigned most)

@@ -112,8 +112,7 @@ void operations_do_retry(struct daemon *d, struct rpc_call *call)
 
 static bool has_issued(const struct vi_id *host, const char *id)
 {
-    char text[VI_ID_TEXT];
-    return !strncmp(vi_id_format(host, text), id, HOST_DIGITS);
+    return !strncmp(ID_TEXT_OF(host), id, HOST_DIGITS);
 }
 
 bool operations_is_id_of(const struct vi_id *host, const char *id)
@@ -218,7 +217,6 @@ void operations_start_owned(struct daemon *d, const struct owned_operation *o, r
                             void *arg)
 {
     struct rpc_call *call = rpc_call_new(done, arg);
-    char host[VI_ID_TEXT];
     struct running *r;
     unsigned n = 0;
     if (!call)
@@ -232,7 +230,7 @@ void operations_start_owned(struct daemon *d, const struct owned_operation *o, r
     }
 
     operation_begin(&r->op, daemon_now(), operation_kind_of(o->method),
-                    o->host ? vi_id_format(o->host, host) : "", o->params, o->len);
+                    o->host ? ID_TEXT_OF(o->host) : "", o->params, o->len);
     r->env = o->env;
     r->caller = *o->by;
     r->starter = call;

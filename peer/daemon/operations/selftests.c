@@ -19,6 +19,7 @@
 #include "peer/base/array.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/index/lists.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/operations/internal.h"
@@ -116,8 +117,7 @@ static struct selftest_lease *add(struct daemon *d, const struct vi_id *key,
 
 static void release(struct operations *all, unsigned i)
 {
-    if (all->selftest[i]->command >= 0)
-        close(all->selftest[i]->command);
+    file_close(all->selftest[i]->command);
     free(all->selftest[i]);
     all->selftest[i] = all->selftest[--all->n_selftests];
 }
@@ -301,14 +301,13 @@ static bool read_order(struct daemon *d, struct rpc_call *call, struct leftovers
 void selftests_do_begin(struct daemon *d, struct rpc_call *call)
 {
     struct leftovers is = {0};
-    char digits[VI_ID_TEXT];
     struct vi_id key;
     if (!read_order(d, call, &is))
         return;
 
     do {
         vi_rng_id(&d->rng, &key);
-        snprintf(is.name, sizeof is.name, "selftest-%.6s", vi_id_format(&key, digits));
+        snprintf(is.name, sizeof is.name, "selftest-%.6s", ID_TEXT_OF(&key));
     } while (envs_by_name(d, is.name));
 
     struct selftest_lease *t = add(d, &key, &is);

@@ -67,11 +67,10 @@ void owner_do_console(struct daemon *d, struct rpc_call *call)
 void owner_do_join(struct daemon *d, struct rpc_call *call)
 {
     struct owner_console *all = d->owners->console;
-    char text[VI_ID_TEXT];
 
     for (struct owner_console *c = all; c < all + OWNER_CONSOLES; c++)
         if (c->join_until && !memcmp(&c->is, rpc_session(call), sizeof c->is) &&
-            vi_field_is(rpc_params(call), "ticket", vi_id_format(&c->ticket, text))) {
+            vi_field_is(rpc_params(call), "ticket", ID_TEXT_OF(&c->ticket))) {
             c->join_until = 0;
             remote_tunnel_join(d, call, &c->host, &c->ticket);
             return;

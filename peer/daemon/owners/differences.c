@@ -1,10 +1,10 @@
 /* Says in what a grant differs from the one before it: to the operator, and in the audit. */
 #include "peer/daemon/owners/granting.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/daemon/core/audit.h"
 
 struct telling {
@@ -17,11 +17,8 @@ __attribute__((format(printf, 2, 3))) static void tell(const struct telling *t, 
                                                        ...)
 {
     char text[OBJECTION_TEXT];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
 
     vi_write_str(t->w, text);
     audit_outcome(t->g->d, rpc_caller(t->g->call), "env.grant", t->e->def.name, 0, text);

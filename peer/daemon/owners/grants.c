@@ -222,17 +222,15 @@ static bool read_user_data(struct granting *g)
 /* With an explicit number, a grant can be changed while a host is away. */
 static void name_missing(struct granting *g, const struct env *e, const struct roster *r)
 {
-    char name[DAEMON_NAME];
-
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
         if (h->reply == ROSTER_ABSENT && g->is.max_guests == UNSAID)
             objections_refuse(&g->found,
                               "%s is absent, so the guests of %s can't be counted: add "
                               "`--max-guests N`",
-                              roster_host_name(r, h, name), e->def.name);
+                              ROSTER_HOST_NAME(r, h), e->def.name);
         else if (h->reply != ROSTER_ANSWERS)
             objections_warn(&g->found, "%s %s, so guests there may exceed the limits",
-                            roster_host_name(r, h, name), roster_reply_text(h->reply));
+                            ROSTER_HOST_NAME(r, h), roster_reply_text(h->reply));
     }
 }
 
@@ -313,14 +311,14 @@ static void judge_exposure(struct granting *g, const struct env *e, const struct
 /* Nobody can tell what the former owner has left on their disks. */
 static void judge_inheritance(struct granting *g, const struct env *e, const struct roster *r)
 {
-    char names[100] = "", host[DAEMON_NAME];
+    char names[100] = "";
 
     for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
         if (vi_id_equal(&row->is.env, &g->env) && grant_covers(&g->is, e->def.name, row->is.name))
             vi_text_item(names, sizeof names, ", ", "%s", row->is.name);
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
         if (h->reply != ROSTER_ANSWERS)
-            vi_text_item(names, sizeof names, ", ", "any on %s", roster_host_name(r, h, host));
+            vi_text_item(names, sizeof names, ", ", "any on %s", ROSTER_HOST_NAME(r, h));
 
     if (names[0] && !g->keeps_guests && grant_passes_on(g, e))
         objections_refuse(&g->found,

@@ -86,7 +86,6 @@ static void on_queue(void *arg, int err, const void *bytes, size_t len)
 {
     struct owner_request *q = arg;
     struct vi_reader queue;
-    char id[VI_ID_TEXT];
     if (owner_failed(q, err))
         return;
 
@@ -95,7 +94,7 @@ static void on_queue(void *arg, int err, const void *bytes, size_t len)
     put_bool(w, "complete", vi_field_flag(queue, "complete"));
     put_array(w, "jobs");
     for (struct vi_items j = vi_field_items(queue, "jobs"); vi_items_next(&j);)
-        write_row(w, j.item, vi_field_is(j.item, "id", vi_id_format(&q->is.env, id)));
+        write_row(w, j.item, vi_field_is(j.item, "id", ID_TEXT_OF(&q->is.env)));
     vi_close(w);
     rpc_end(q->call);
 }
@@ -123,7 +122,6 @@ static void say_who_takes(struct daemon *d, const struct roster *r, const struct
 {
     const struct roster_host *h = &r->host[row->host];
     const struct env *rival = envs_by_id(d, &row->is.rival);
-    char host[DAEMON_NAME];
 
     if (row->is.is_capped && h->domain[0])
         SAY("It has reached the limit that %s sets for visitors.", h->domain);
@@ -136,7 +134,7 @@ static void say_who_takes(struct daemon *d, const struct roster *r, const struct
     else if (rival)
         SAY("On %s, %s takes the CPUs: give both a `--run-time`, or change their `--shares`, with "
             "`violin env priority`.",
-            roster_host_name(r, h, host), rival->def.name);
+            ROSTER_HOST_NAME(r, h), rival->def.name);
     else
         SAY("Its host has fewer CPUs than the guests there want: run fewer at a time.");
 }

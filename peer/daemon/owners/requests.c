@@ -231,9 +231,8 @@ static void begin(struct owner_request *q, const uint64_t *guests)
 {
     const char *method = q->entry->name;
     char bridge[ENV_BRIDGE_MAX];
-    char uuid[VI_UUID_TEXT];
     const char *key = q->found ? "guest" : guests ? "env" : "name";
-    const char *subject = q->found ? vi_uuid_format(&q->guest, uuid)
+    const char *subject = q->found ? UUID_TEXT_OF(&q->guest)
                                    : owners_env_name(q->d, envs_by_id(q->d, &q->is.env), bridge);
     const struct packed_params p =
         PACKED(P_TEXT(key, subject), P_NUMBER_IF(guests, "guests", guests ? *guests : 0),

@@ -10,11 +10,10 @@
 
 static void mark_name(const char *owner, const char *name, char out[SNAP_NAME])
 {
-    char digits[VI_ID_TEXT];
     struct vi_id hash;
 
     vi_id_hash(&hash, "violin owner's snapshots", owner, strlen(owner), NULL, 0);
-    snprintf(out, SNAP_NAME, "owner-%.6s.%.*s", vi_id_format(&hash, digits), NAME_MOST, name);
+    snprintf(out, SNAP_NAME, "owner-%.6s.%.*s", ID_TEXT_OF(&hash), NAME_MOST, name);
 }
 
 /* Sets q->snapshot. NULL: the call has its error. */

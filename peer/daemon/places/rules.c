@@ -442,9 +442,8 @@ int places_rules_set(struct daemon *d, struct env *e, const struct env_value *v,
                      size_t cap)
 {
     struct policy_rule rule = v->rule;
-    char bridge[ENV_BRIDGE_MAX];
 
-    env_bridge_name(&e->def.id, bridge);
+    const char *bridge = ENV_BRIDGE_OF(&e->def.id);
     if (v->part == ENV_PART_PRIORITY)
         return places_rules_priority(d, bridge, (unsigned)v->number, why, cap);
 

@@ -260,11 +260,10 @@ static bool known_here(struct daemon *d, const struct env *e, const char *name, 
 {
     struct switch_place p;
     unsigned pos = 0;
-    char text[VI_UUID_TEXT];
     if (find_here(d, &e->def.id, name, out) || vi_id_parse(out, name) == 0)
         return true;
     while (strlen(name) >= UUID_LEAST && switch_place_next(d->vswitch, &e->def.id, &pos, &p))
-        if (!p.learned && !strncmp(vi_uuid_format(&p.guest, text), name, strlen(name))) {
+        if (!p.learned && !strncmp(UUID_TEXT_OF(&p.guest), name, strlen(name))) {
             *out = p.guest;
             return true;
         }

@@ -68,10 +68,8 @@ static bool foreign_may(struct daemon *d, const struct handover_guest *g, const 
         fault = "it has more memory than its domain has asked for; try again";
     else if (storage_count(desc->disks, desc->n_disks))
         fault = "a guest of another domain gets no disk on shared storage";
-    if (fault) {
-        snprintf(why, HANDOVER_WHY, "%s", fault);
-        return false;
-    }
+    if (fault)
+        return vi_fail(false, why, HANDOVER_WHY, "%s", fault);
 
     for (unsigned i = 0; i < g->n_disks; i++)
         sectors += g->disks[i].sectors;
@@ -87,7 +85,6 @@ static const char *against_off(struct daemon *d, const struct handover_guest *g,
 {
     const struct kept_guest *other;
     unsigned kept = host_arrivals(d);
-    char name[HV_FULL_NAME_MAX];
     const struct env *e = envs_by_id(d, &g->env);
     bool visits = !net_is_member(d, from) && !abroad_is_ours(d, e);
     bool is_awaited_node =
@@ -101,12 +98,12 @@ static const char *against_off(struct daemon *d, const struct handover_guest *g,
     if (storage_count(desc->disks, desc->n_disks))
         return "a guest with a disk on shared storage migrates only while it runs";
 
-    hv_full_name(desc->name, desc->home, name);
     for (unsigned pos = 0; (other = keeper_next(d->keeper, &pos));) {
         if (other->is.want == WANT_NOTHING)
             continue;
         if (vi_id_equal(&other->is.uuid, &g->uuid) ||
-            host_guest_is_called(d, name, &other->is.uuid, other->is.name))
+            host_guest_is_called(d, FULL_NAME_OF(desc->name, desc->home), &other->is.uuid,
+                                 other->is.name))
             return "this host keeps a guest with the same name or UUID";
         kept++;
     }

@@ -26,13 +26,12 @@ static bool plain(const char *name)
 const char *policy_command(struct daemon *d, const struct policy_decision *dec, char *out,
                            size_t cap)
 {
-    char name[HV_FULL_NAME_MAX];
     const char *to;
     out[0] = 0;
     if (!plain(dec->name))
         return out;
 
-    host_guest_typed(d, &dec->guest, dec->name, name);
+    const char *name = GUEST_TYPED(d, &dec->guest, dec->name);
     switch (dec->kind) {
     case POLICY_GROW:
     case POLICY_SHRINK:

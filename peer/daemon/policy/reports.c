@@ -37,18 +37,11 @@ void policy_reports_taken(struct daemon *d, vi_time began)
     o->reported = false;
 }
 
-/* The guest's reports repeat its limit, so the policy notices one that hasn't arrived. */
-static void on_told(void *arg, int err, const char *detail)
-{
-    (void)arg;
-    (void)err;
-    (void)detail;
-}
-
 void policy_tell_limit(struct daemon *d, const struct policy_effect *fx)
 {
     struct hypervisor *h = host_hypervisor(d);
-    (void)h->ops->change(h, fx->domid, &fx->guest, HV_SET_LIMIT, fx->kb, on_told, NULL);
+    /* The guest's reports repeat its limit, so the policy notices one that hasn't arrived. */
+    (void)h->ops->change(h, fx->domid, &fx->guest, HV_SET_LIMIT, fx->kb, hv_ignore, NULL);
 }
 
 /* An order gives way only for a lender, which would have had the memory without mode auto. */

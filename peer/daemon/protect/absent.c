@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "peer/daemon/core/rpc_fields.h"
 
@@ -27,18 +26,11 @@ bool protect_owner_is_absent(void *arg, const struct survive_entry *e)
 /* What an operator must know before the guest is started from an `unsure` copy. */
 static const char *doubt_of(const struct survive_view *v, char out[DOUBT])
 {
-    time_t at = (time_t)(v->whole_at / VI_SEC);
-    char when[32] = "?";
-    struct tm tm;
-    if (!v->entry->disks) {
+    if (!v->entry->disks)
         snprintf(out, DOUBT, "Violin was stopped on its host, where it may still run");
-        return out;
-    }
-
-    if (localtime_r(&at, &tm))
-        strftime(when, sizeof when, "%F %T %Z", &tm);
-    snprintf(out, DOUBT, "the copy of its disks here is of %s, and may lack all later writes",
-             when);
+    else
+        snprintf(out, DOUBT, "the copy of its disks here is of %s, and may lack all later writes",
+                 LOCAL_TIME_OF(v->whole_at / VI_SEC, "%F %T %Z"));
     return out;
 }
 
@@ -249,11 +241,10 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct survive
                    bool starting)
 {
     struct guest_status s = guest_status(d->keeper, &v->entry->guest);
-    char uuid[VI_UUID_TEXT];
 
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", protected_name(d, &v->entry->guest));
-    put_text(w, "uuid", vi_uuid_format(&v->entry->guest, uuid));
+    put_text(w, "uuid", UUID_TEXT_OF(&v->entry->guest));
     put_text(w, "state", starting ? "starting" : "elsewhere");
     host_put_status(w, s.state, s.reason, s.view.age);
     if (starting)

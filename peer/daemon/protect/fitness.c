@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/daemon/disks/verify/verify.h"
 #include "peer/daemon/envs/tenants.h"
@@ -208,10 +209,8 @@ static bool has_room(const struct protected_guest *pg, const struct survive_view
         vi_text_add(why, SURVIVE_WHY, " beside other guests of its host");
 
     /* The policy's figure is some seconds old, and may not show guests that were just started. */
-    if (!err && host_machine(pg->d)->free_kb + policy_reclaimable_kb(pg->d->policy) < needs.kb) {
-        snprintf(why, SURVIVE_WHY, "it needs more memory than is free");
-        return false;
-    }
+    if (!err && host_machine(pg->d)->free_kb + policy_reclaimable_kb(pg->d->policy) < needs.kb)
+        return vi_fail(false, why, SURVIVE_WHY, "it needs more memory than is free");
     return !err;
 }
 

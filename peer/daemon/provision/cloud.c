@@ -22,21 +22,6 @@
 #define GRUB      "/usr/lib/grub-xen/grub-i386-xen_pvh.bin"
 #define GRUB_MOST (16 << 20)
 #define MIB       (UINT64_C(1) << 20)
-#define SEED_PATH (CONFIG_TEXT + 64)
-
-/* Returns the bytes of a file, which the caller frees, or NULL. */
-static uint8_t *read_whole(const char *path, size_t most, size_t *len)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    uint8_t *bytes = fd < 0 ? NULL : malloc(most + 1);
-
-    *len = bytes ? file_read(fd, bytes, most + 1) : 0;
-    file_close(fd);
-    if (*len > 0 && *len <= most)
-        return bytes;
-    free(bytes);
-    return NULL;
-}
 
 /* ---- the order ---- */
 
@@ -142,7 +127,7 @@ static int make_seed(struct daemon *d, const uint8_t *bytes, size_t len, bool ke
 static uint8_t *read_grub(const struct daemon *d, size_t *len)
 {
     if (strcmp(host_machine(d)->kind, "simulated") != 0)
-        return read_whole(GRUB, GRUB_MOST, len);
+        return file_load(GRUB, GRUB_MOST, len);
     *len = strlen(GRUB);
     return (uint8_t *)strdup(GRUB);
 }
@@ -206,18 +191,14 @@ const char *provision_cloud_lacks(struct daemon *d, const struct hv_description 
 
 /* The agent fills disks only from its image folders. Since this name is no hash, the file is no
  * image for the peer, and no other host gets it. */
-static void seed_path(const struct daemon *d, const struct vi_id *guest, char path[SEED_PATH])
-{
-    char id[VI_ID_TEXT];
-    snprintf(path, SEED_PATH, "%s/seed-%s", d->cfg.image_cache, vi_id_format(guest, id));
-}
+#define SEED_PATH(d, guest) PATH_OF("%s/seed-%s", (d)->cfg.image_cache, ID_TEXT_OF(guest))
 
 static int read_template(struct daemon *d, const uint8_t hash[HV_HASH_SIZE],
                          struct seed_template *t)
 {
     const struct image_file *f = image_here(d, hash);
     size_t len;
-    uint8_t *bytes = f ? read_whole(f->path, SEED_TEMPLATE_MAX, &len) : NULL;
+    uint8_t *bytes = f ? file_load(f->path, SEED_TEMPLATE_MAX, &len) : NULL;
     int err = bytes ? seed_template_decode(t, bytes, len) : VI_ENOTFOUND;
 
     free(bytes);
@@ -231,15 +212,13 @@ int provision_seed_put(struct daemon *d, const struct hv_description *desc,
         struct seed_template template;
         uint8_t disk[FAT_BYTES];
     } *seed = malloc(sizeof *seed);
-    char path[SEED_PATH];
     int err = seed ? read_template(d, hash, &seed->template) : VI_ENOMEM;
 
     if (!err)
         err = seed_write(seed->disk, &seed->template, desc);
     if (!err) {
         image_hash(seed->disk, FAT_BYTES, hash);
-        seed_path(d, &desc->uuid, path);
-        err = file_replace(path, seed->disk, FAT_BYTES, 0);
+        err = file_replace(SEED_PATH(d, &desc->uuid), seed->disk, FAT_BYTES, 0);
     }
     free(seed);
     return err;
@@ -247,11 +226,8 @@ int provision_seed_put(struct daemon *d, const struct hv_description *desc,
 
 void provision_seed_drop(struct daemon *d, const struct hv_description *desc)
 {
-    char path[SEED_PATH];
-
-    seed_path(d, &desc->uuid, path);
     if (seed_belongs_to(desc))
-        unlink(path);
+        unlink(SEED_PATH(d, &desc->uuid));
 }
 
 /* ---- an environment's template ---- */

@@ -126,7 +126,7 @@ int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, 
         provision_lock_asked(m, now, from, &q, &a);
     else
         provision_guest_asked(m, now, from, &q, &a);
-    return provision_answer_encode(&a, out, PROVISION_ANSWER_MAX);
+    return encode_as(provision_answer, &a, out, PROVISION_ANSWER_MAX);
 }
 
 void provision_survey(struct provision *m, vi_time now, struct provision_job *j)
@@ -185,7 +185,7 @@ void provision_answered(struct provision *m, vi_time now, uint64_t token, int er
     memset(&a, 0, sizeof a);
     m->due = now;
     if (!err)
-        err = provision_answer_decode(&a, data, len);
+        err = decode_as(provision_answer, &a, data, len);
     for (unsigned i = 0; i < PROVISION_HERE; i++)
         if (m->guest[i].used && m->guest[i].asking && m->guest[i].token == token) {
             provision_guest_answered(m, now, &m->guest[i], err, &a);

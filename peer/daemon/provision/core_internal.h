@@ -3,6 +3,7 @@
 #define PEER_ENVMAKE_INTERNAL_H
 
 #include "peer/base/queue.h"
+#include "peer/base/codec.h"
 #include "peer/daemon/provision/core.h"
 
 #define PROVISION_EFFECTS    256
@@ -538,8 +539,7 @@ bool provision_disks_fit(const struct guest_disks *k, const struct hv_descriptio
 /* core_wire.c: encoders return the length or an error, decoders 0 or an error. */
 int provision_question_encode(const struct provision_question *q, uint8_t *out, size_t cap);
 int provision_question_decode(struct provision_question *q, const uint8_t *data, size_t len);
-int provision_answer_encode(const struct provision_answer *a, uint8_t *out, size_t cap);
-int provision_answer_decode(struct provision_answer *a, const uint8_t *data, size_t len);
+extern const struct codec provision_answer_codec;
 int provision_job_encode(const struct provision_job *j, uint8_t *out, size_t cap);
 int provision_job_decode(struct provision_job *j, const uint8_t *data, size_t len);
 

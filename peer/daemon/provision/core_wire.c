@@ -34,7 +34,7 @@ static const struct codec question_codec = CODEC(provision_question, PROVISION_Q
             F_OPTIONAL(F_BOOL(provision_question, cloud),
                 F_OPTIONAL(F_BYTES(provision_question, to))))));
 
-static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWER_MAX, F_TUPLE(
+const struct codec provision_answer_codec = CODEC(provision_answer, PROVISION_ANSWER_MAX, F_TUPLE(
     F_CONST(KIND_ANSWER),
     F_UINT(provision_answer, state, GUEST_COPYING),
     F_BOOL(provision_answer, more),
@@ -198,16 +198,6 @@ int provision_question_decode(struct provision_question *q, const uint8_t *data,
             return VI_EINVAL;
     }
     return 0;
-}
-
-int provision_answer_encode(const struct provision_answer *a, uint8_t *out, size_t cap)
-{
-    return codec_encode(&answer_codec, a, out, cap);
-}
-
-int provision_answer_decode(struct provision_answer *a, const uint8_t *data, size_t len)
-{
-    return codec_decode(&answer_codec, a, data, len);
 }
 
 int provision_job_encode(const struct provision_job *j, uint8_t *out, size_t cap)

@@ -294,14 +294,13 @@ void provision_end(struct daemon *d)
 static int load_records(struct daemon *d, enum provision_record kind)
 {
     struct store_rows r = store_rows(d->store, store_kind_of(kind));
-    char id[VI_ID_TEXT];
     while (store_next(&r)) {
         int err = provision_load(d->provision->core, daemon_now(), kind, &r.key, r.value, r.len);
         if (err)
             daemon_warn(d, WARN_GUEST,
                         "record %s of a guest that this host keeps can't be used: %s; the guest "
                         "isn't started",
-                        vi_id_format(&r.key, id), vi_strerror(err));
+                        ID_TEXT_OF(&r.key), vi_strerror(err));
     }
     return daemon_store_check(d, r.err);
 }

@@ -76,7 +76,7 @@ void seed_host_name(const struct hv_description *d, char out[HV_NAME_MAX])
 
 static json_t *meta_data(const struct seed_template *t, const struct hv_description *d)
 {
-    char id[VI_UUID_TEXT], name[HV_NAME_MAX];
+    char name[HV_NAME_MAX];
     const char *text = t->keys, *line;
     json_t *keys = json_array();
     size_t len;
@@ -85,8 +85,8 @@ static json_t *meta_data(const struct seed_template *t, const struct hv_descript
         json_array_append_new(keys, json_stringn(line, len));
 
     seed_host_name(d, name);
-    return json_pack("{s:s, s:s, s:o}", "instance-id", vi_uuid_format(&d->uuid, id),
-                     "local-hostname", name, "public-keys", keys);
+    return json_pack("{s:s, s:s, s:o}", "instance-id", UUID_TEXT_OF(&d->uuid), "local-hostname",
+                     name, "public-keys", keys);
 }
 
 /* A head is the others' gateway, and finds its own by its second card. */

@@ -150,14 +150,13 @@ static int judge_lease(struct daemon *d, struct env *e, const struct provision_q
 {
     struct hv_description node;
     struct found_guest other;
-    char name[HV_FULL_NAME_MAX];
     uint64_t sectors = 0;
 
     if (hv_description_decode(&node, q->description, q->len) ||
         !provision_is_node(&node, q, e->def.name))
         return vi_fail(VI_EAUTH, why, PROVISION_WHY, "another domain gets only plain nodes made");
     if (host_find_by_id(d, &q->guest, &other) ||
-        host_find_by_name(d, hv_full_name(node.name, e->def.home, name), &other))
+        host_find_by_name(d, FULL_NAME_OF(node.name, e->def.home), &other))
         return vi_fail(VI_EEXIST, why, PROVISION_WHY, "its host has a guest `%s` already",
                        node.name);
 
@@ -258,7 +257,7 @@ int provision_answer_home(struct daemon *d, const struct vi_id *from, const uint
     if (err != CALL_LATER && (change || err))
         audit_peer(d, from, change ? change : method_of(&q), guest, err);
     if (err || q.ask == PROVISION_ASK_INVITE)
-        return provision_answer_encode(&a, out, PROVISION_ANSWER_MAX);
+        return encode_as(provision_answer, &a, out, PROVISION_ANSWER_MAX);
 
     int n = provision_asked(d->provision->core, daemon_now(), from, body, len, out);
     provision_count_ordered(d, e);

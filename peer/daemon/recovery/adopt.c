@@ -121,7 +121,6 @@ void recovery_do_adopt(struct daemon *d, struct rpc_call *call)
 {
     const char *name = rpc_text(call, "name");
     const char *as = rpc_text(call, "as");
-    char bridge[ENV_BRIDGE_MAX];
     struct env_definition former;
 
     if (envs_refuse_ambiguous(d, call, name))
@@ -143,10 +142,10 @@ void recovery_do_adopt(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "environment", successor->def.name);
     put_text(w, "home", successor->def.home);
-    put_text(w, "bridge", env_bridge_name(&successor->def.id, bridge));
+    put_text(w, "bridge", ENV_BRIDGE_OF(&successor->def.id));
     put_text(w, "former_home", former.home);
     if (envs_by_id(d, &former.id))
-        put_text(w, "former_bridge", env_bridge_name(&former.id, bridge));
+        put_text(w, "former_bridge", ENV_BRIDGE_OF(&former.id));
     rpc_end(call);
 }
 

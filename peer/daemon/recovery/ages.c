@@ -2,7 +2,6 @@
  * its regular check for `status`, their changes as events for hooks, and the warning. */
 #include "peer/daemon/recovery/internal.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -239,14 +238,10 @@ struct troubles {
 __attribute__((format(printf, 3, 4))) static void add_trouble(struct troubles *t, enum trouble kind,
                                                               const char *fmt, ...)
 {
-    va_list words;
-
     t->n++;
     if (t->text[kind][0])
         return;
-    va_start(words, fmt);
-    vsnprintf(t->text[kind], WARNING_TEXT, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(t->text[kind], WARNING_TEXT, fmt);
 }
 
 /* One lost pool would take both. Points that aren't meant for a recovery may be anywhere. */

@@ -102,8 +102,6 @@ static bool has_interface_in(struct recovering *o, const struct planned_guest *g
 /* The guests' networks that are LANs of another domain, and that no client here reaches yet. */
 static void write_lans(struct vi_writer *w, struct recovering *o)
 {
-    char name[HV_FULL_NAME_MAX];
-
     put_array(w, "unattached");
     for (const struct env *e = envs_first(o->d); e; e = envs_next(o->d, e)) {
         bool is_used = false;
@@ -113,7 +111,7 @@ static void write_lans(struct vi_writer *w, struct recovering *o)
         for (unsigned i = 0; !is_used && i < o->plan.n; i++)
             is_used = has_interface_in(o, &o->plan.guest[i], e);
         if (is_used)
-            vi_write_str(w, hv_full_name(e->def.name, e->def.home, name));
+            vi_write_str(w, FULL_NAME_OF(e->def.name, e->def.home));
     }
     vi_close(w);
 }

@@ -73,12 +73,11 @@ static unsigned find_in_roster(const struct roster *r, const struct vi_id *uuid,
 static bool refuse_unknown(const struct choosing *x, const struct roster *r, const char *name)
 {
     const struct roster_host *silent = roster_first_missing(r);
-    char host[DAEMON_NAME];
 
     if (silent)
         return rpc_refuse_for(x->call, VI_HOST_SILENT, VI_ENOTFOUND,
                               "%s has no guest `%s`, unless it is on %s, which %s", x->env, name,
-                              roster_host_name(r, silent, host), roster_reply_text(silent->reply));
+                              ROSTER_HOST_NAME(r, silent), roster_reply_text(silent->reply));
     return rpc_refuse_for(x->call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
                           "%s has no guest `%s`: `violin guests --all` shows them", x->env, name);
 }

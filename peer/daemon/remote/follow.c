@@ -194,7 +194,6 @@ static void fail_as_ambiguous(struct rpc_request *q, const struct places *p)
 static void fail_as_unfound(struct rpc_request *q, const struct roster *r)
 {
     const struct roster_host *missing = roster_first_missing(r);
-    char name[DAEMON_NAME];
     unsigned n = 0;
 
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
@@ -206,7 +205,7 @@ static void fail_as_unfound(struct rpc_request *q, const struct roster *r)
     if (missing && q->failure.code == VI_ENOTFOUND) {
         q->failure.reason = VI_HOST_SILENT;
         vi_text_add(q->failure.sentence, sizeof q->failure.sentence,
-                    ". It may be on %s, which %s%s", roster_host_name(r, missing, name),
+                    ". It may be on %s, which %s%s", ROSTER_HOST_NAME(r, missing),
                     roster_reply_text(missing->reply),
                     n > 1 ? ", or on another that `violin guests --all` names" : "");
     }

@@ -75,7 +75,6 @@ static void on_roster(struct roster *r)
 {
     struct daemon *d = r->arg;
     struct found_guest g;
-    char uuid[VI_UUID_TEXT];
 
     if (!r->n_rows || !is_only_remembered(d, r->question.name, &g)) {
         rpc_checked(r->call, d);
@@ -85,7 +84,7 @@ static void on_roster(struct roster *r)
     rpc_error_for(r->call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
                   "%s is on %s. For the guest of that name that %s remembers, use its UUID: %s",
                   g.name, net_member_name(d, &r->host[r->row[0].host].id), d->me.name,
-                  vi_uuid_format(&g.uuid, uuid));
+                  UUID_TEXT_OF(&g.uuid));
 }
 
 bool remote_check_namesake(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e)

@@ -60,6 +60,7 @@ const struct roster_host *roster_partly_known(const struct roster *r);
 /* HOST, HOST.DOMAIN or DOMAIN. Returns out. */
 const char *roster_host_name(const struct roster *r, const struct roster_host *h,
                              char out[DAEMON_NAME]);
+#define ROSTER_HOST_NAME(r, h) roster_host_name(r, h, (char[DAEMON_NAME]){""})
 /* Why a host's guests are missing, as in "host2 is absent". */
 const char *roster_reply_text(enum roster_reply reply);
 /* The domain that a visitor or its disk belongs to. NULL: this one. */

@@ -111,14 +111,13 @@ static bool is_silent_participant(const struct env *e, const struct roster_host 
 static void write_missing(struct vi_writer *w, const struct roster *r)
 {
     const struct env *e = envs_by_id(r->arg, &r->question.env);
-    char name[DAEMON_NAME];
 
     put_array(w, "missing");
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
         if (h->reply == ROSTER_ANSWERS)
             continue;
         vi_open_map(w);
-        put_text(w, "host", roster_host_name(r, h, name));
+        put_text(w, "host", ROSTER_HOST_NAME(r, h));
         put_text_if_any(w, "domain", h->domain);
         put_text(w, "why", roster_reply_text(h->reply));
         put_flag(w, "takes_part", e && is_silent_participant(e, h));

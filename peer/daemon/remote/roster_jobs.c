@@ -41,10 +41,8 @@ static bool has_rows(const struct roster *r, const struct roster_host *h)
 static void note_missing(const struct roster *r, const struct roster_host *h,
                          struct provision_survey *s)
 {
-    char name[DAEMON_NAME];
-
     snprintf(s->missing, sizeof s->missing, "%.40s may have guests of it and %s",
-             roster_host_name(r, h, name), roster_reply_text(h->reply));
+             ROSTER_HOST_NAME(r, h), roster_reply_text(h->reply));
 }
 
 /* Hosts that have guests come first, since a job asks only so many. */

@@ -49,13 +49,6 @@ struct tunnel {
 
 /* ---- a tunnel's life ---- */
 
-static int take_fd(int *fd)
-{
-    int taken = *fd;
-    *fd = -1;
-    return taken;
-}
-
 /* NULL: the call has its error. */
 static struct tunnel *add(struct daemon *d, struct rpc_call *call, enum role role)
 {
@@ -124,10 +117,10 @@ static int take_client(struct rpc_call *call)
 
 static void start_relay(struct tunnel *t)
 {
-    int plain = t->call ? take_client(t->call) : take_fd(&t->guest);
+    int plain = t->call ? take_client(t->call) : file_take(&t->guest);
     t->call = NULL;
     if (plain >= 0)
-        t->relay = relay_open(&t->d->loop, plain, take_fd(&t->near));
+        t->relay = relay_open(&t->d->loop, plain, file_take(&t->near));
     if (!t->relay)
         end(t, "");
 }
@@ -250,7 +243,7 @@ void remote_tunnel_join(struct daemon *d, struct rpc_call *call, const struct vi
 
     /* The two relays share one pair. */
     file_close_once(&t->near);
-    t->near = take_fd(&here->far);
+    t->near = file_take(&here->far);
     start_relay(here);
     start_relay(t);
 }

@@ -29,14 +29,12 @@ static bool find_member(struct daemon *d, const char *name, struct vi_id *id)
 static int set_for_member(struct daemon *d, struct env *e, const struct permission *p,
                           const struct vi_id *member, char *why, size_t cap)
 {
-    char id[VI_ID_TEXT];
-
     if (!p->recover)
         return vi_fail(VI_EINVAL, why, cap,
                        "%s is a member, and may keep replicas while it has the right `operate`: "
                        "see `violin delegate`",
                        p->who);
-    return envs_set_receiver(d, e, vi_id_format(member, id),
+    return envs_set_receiver(d, e, ID_TEXT_OF(member),
                              p->allow ? RECEIVER_RECOVERS : RECEIVER_NOTHING, why, cap);
 }
 

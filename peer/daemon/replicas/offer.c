@@ -6,7 +6,6 @@
  *
  * An offer that is over stays for a while, to answer the receiver's last questions. */
 #include <fcntl.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +14,8 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/fields.h"
+#include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/daemon/core/rpc_takes.h"
 #include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/replicas/internal.h"
@@ -59,8 +60,7 @@ static void let_go(struct replica_offer *o)
 {
     if (o->frozen)
         quiesce_end(o->frozen, NULL, NULL);
-    if (o->fd >= 0)
-        close(o->fd);
+    file_close(o->fd);
     o->frozen = NULL;
     o->fd = -1;
     disk_line_end(&o->line);
@@ -69,15 +69,11 @@ static void let_go(struct replica_offer *o)
 __attribute__((format(printf, 3, 4))) static bool give_up(struct replica_offer *o, int err,
                                                           const char *fmt, ...)
 {
-    va_list words;
-
     if (o->phase == IS_OVER)
         return false;
 
     o->err = err;
-    va_start(words, fmt);
-    vsnprintf(o->why, sizeof o->why, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(o->why, sizeof o->why, fmt);
 
     readers_round_ended(o->d, &o->line.peer, &o->q, o->why);
     o->has_disks &= o->phase == SENDS; /* until the agent has answered */

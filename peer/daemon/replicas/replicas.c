@@ -29,11 +29,11 @@ struct replication *replicas_of_env(const struct daemon *d, const struct vi_id *
 
 static bool has_name(const struct replication *r, const char *name)
 {
-    char full[ENV_NAME_MAX + ENV_DOMAIN_MAX], id[VI_ID_TEXT];
+    char full[ENV_NAME_MAX + ENV_DOMAIN_MAX];
 
     snprintf(full, sizeof full, "%s@%s", r->is.name, r->is.home);
     return !strcmp(name, r->is.name) || !strcmp(name, full) ||
-           !strcmp(name, vi_id_format(&r->is.env, id));
+           !strcmp(name, ID_TEXT_OF(&r->is.env));
 }
 
 /* The environment that has the name now comes before removed ones. A bare name that fits

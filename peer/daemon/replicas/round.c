@@ -5,7 +5,6 @@
  * agent's list says whether there is a point.
  *
  * Callbacks only note what has happened. The turn takes the next step, and frees the round. */
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,16 +57,12 @@ static void enter(struct replica_round *r, enum phase phase)
 __attribute__((format(printf, 3, 4))) static bool
 give_up(struct replica_round *r, enum round_outcome outcome, const char *fmt, ...)
 {
-    va_list words;
-
     if (r->phase >= ENDS)
         return false;
 
     if (!r->reason_is_final) {
         r->outcome = outcome;
-        va_start(words, fmt);
-        vsnprintf(r->why, sizeof r->why, fmt, words);
-        va_end(words);
+        VI_FORMAT_ARGUMENTS(r->why, sizeof r->why, fmt);
     }
     r->reason_is_final = true;
     enter(r, ENDS);

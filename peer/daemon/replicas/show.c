@@ -113,12 +113,11 @@ static const struct point *point_named(const struct daemon *d, const struct repl
                                        const char *name)
 {
     const struct point *p;
-    char id[VI_ID_TEXT];
 
     if (!strcmp(name, LATEST))
         return replica_newest(d, r);
     for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
-        if (!strcmp(name, p->label.name) || !strcmp(name, vi_id_format(&p->is.id, id)))
+        if (!strcmp(name, p->label.name) || !strcmp(name, ID_TEXT_OF(&p->is.id)))
             break;
     return p;
 }

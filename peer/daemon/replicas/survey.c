@@ -507,8 +507,6 @@ static void keep_definition(struct daemon *d, const struct replication *r)
 /* A silent domain has no hosts that are known to have guests, or the roster would list them. */
 static void take_silence(struct survey *s, const struct roster *roster, const struct roster_host *h)
 {
-    char name[DAEMON_NAME];
-
     s->lacks_domain |= h->reply == ROSTER_PARTLY;
     if (h->reply == ROSTER_ANSWERS || h->whole_domain)
         return;
@@ -517,7 +515,7 @@ static void take_silence(struct survey *s, const struct roster *roster, const st
     if (!h->ends_trail)
         return;
     s->doubtful = h->id;
-    snprintf(s->problem, sizeof s->problem, "%s %s", roster_host_name(roster, h, name),
+    snprintf(s->problem, sizeof s->problem, "%s %s", ROSTER_HOST_NAME(roster, h),
              roster_reply_text(h->reply == ROSTER_ABSENT ? ROSTER_SILENT : h->reply));
 }
 

@@ -28,6 +28,7 @@ bool sleep_is_automatic(const struct daemon *d);
 void sleep_publish(struct daemon *d);
 /* A host's whole name, also if it has slept for long. Returns out. */
 const char *sleep_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1]);
+#define SLEEP_NAME_OF(d, host) sleep_name(d, host, (char[CERT_NAME_MAX + 1]){""})
 /* The name in a sleeping host's certificate, which it can't choose itself: root's `power-on` gets
  * it. False: it has no valid certificate. */
 bool sleep_certified_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1]);

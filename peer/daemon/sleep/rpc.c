@@ -19,7 +19,6 @@ bool sleep_sleeps(const struct daemon *d, const struct vi_id *host)
 bool sleep_member_next(struct daemon *d, struct sleep_position *pos, struct gossip_member *out)
 {
     const struct sleep_host *h;
-    char name[CERT_NAME_MAX + 1];
 
     if (gossip_member_next(d->gossip, &pos->member, out))
         return true;
@@ -28,7 +27,7 @@ bool sleep_member_next(struct daemon *d, struct sleep_position *pos, struct goss
         if (sleep_is_asleep(h) && !gossip_member_find(d->gossip, &h->id, out)) {
             *out = (struct gossip_member){.id = h->id, .state = GOSSIP_LEFT};
             snprintf(out->name, sizeof out->name, "%.*s", GOSSIP_NAME_MAX,
-                     sleep_name(d, &h->id, name));
+                     SLEEP_NAME_OF(d, &h->id));
             return true;
         }
     return false;
@@ -111,7 +110,7 @@ static bool sleeps_or_wakes(const struct sleep_host *h)
 static bool named(struct daemon *d, struct rpc_call *call, struct vi_id *id)
 {
     const char *text = rpc_text(call, "host");
-    char name[CERT_NAME_MAX + 1], hex[VI_ID_TEXT];
+    char name[CERT_NAME_MAX + 1];
     const struct sleep_host *h;
     unsigned found = 0;
     size_t compared;
@@ -120,7 +119,7 @@ static bool named(struct daemon *d, struct rpc_call *call, struct vi_id *id)
     compared = strlen(text) == GOSSIP_NAME_MAX ? GOSSIP_NAME_MAX : sizeof name;
     for (unsigned i = 0; (h = sleep_host_at(d->sleep->core, i)); i++)
         if (sleeps_or_wakes(h) && (!strncmp(text, sleep_name(d, &h->id, name), compared) ||
-                                   !strcmp(text, vi_id_format(&h->id, hex)))) {
+                                   !strcmp(text, ID_TEXT_OF(&h->id)))) {
             *id = h->id;
             found++;
         }
@@ -139,10 +138,9 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
 {
     const struct sleep_host *h = sleep_host_of(d->sleep->core, id);
     bool awake = !sleep_announced(d, id);
-    char name[CERT_NAME_MAX + 1];
 
     struct vi_writer *w = rpc_begin_map(call);
-    put_text(w, "host", sleep_name(d, id, name));
+    put_text(w, "host", SLEEP_NAME_OF(d, id));
     put_bool(w, "awake", awake);
     put_bool(w, "waking", !awake && h->called);
     rpc_end(call);
@@ -151,7 +149,6 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
 void sleep_do_wake(struct daemon *d, struct rpc_call *call)
 {
     struct sleep_event ev = {.kind = SLEEP_EV_WAKE};
-    char name[CERT_NAME_MAX + 1];
     int err;
 
     if (!named(d, call, &ev.host))
@@ -161,7 +158,7 @@ void sleep_do_wake(struct daemon *d, struct rpc_call *call)
     if (err == VI_EUNSUPPORTED)
         rpc_error(call, err,
                   "no awake host can wake %s by Wake-on-LAN or `power-on`: switch it on by hand",
-                  sleep_name(d, &ev.host, name));
+                  SLEEP_NAME_OF(d, &ev.host));
     else if (err == VI_ESTATE)
         rpc_error(call, err, "this host is about to sleep itself: give the order on another one");
     else if (err == VI_EFULL)

@@ -247,10 +247,9 @@ static void run_command(struct daemon *d, const struct vi_id *host)
 static void send_packet(struct daemon *d, const struct vi_id *host)
 {
     const struct sleep_host *h = sleep_host_of(d->sleep->core, host);
-    char name[CERT_NAME_MAX + 1];
     int err = h ? sleep_lan_wake(net_own_address(d), h->note.ways.mac) : 0;
     if (err)
-        signal_failed(d, sleep_name(d, host, name), "Wake-on-LAN", strerror(err));
+        signal_failed(d, SLEEP_NAME_OF(d, host), "Wake-on-LAN", strerror(err));
 }
 
 static void say_call(struct daemon *d, const struct sleep_effect *fx)

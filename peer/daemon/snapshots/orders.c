@@ -5,7 +5,6 @@
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "peer/base/fail.h"
 #include "peer/base/fields.h"
@@ -436,12 +435,11 @@ static void on_roster(struct roster *r)
 {
     const struct roster_host *missing = roster_first_missing(r);
     struct order *o = r->call;
-    char name[DAEMON_NAME];
 
     (void)envs_absent_with_stopped(o->d, note_absent, r);
     if (missing)
-        snprintf(o->lacking, WHY, "%s %s, and may have guests of %s",
-                 roster_host_name(r, missing, name), roster_reply_text(missing->reply), o->subject);
+        snprintf(o->lacking, WHY, "%s %s, and may have guests of %s", ROSTER_HOST_NAME(r, missing),
+                 roster_reply_text(missing->reply), o->subject);
 
     for (unsigned i = 0; i < r->n_hosts; i++) {
         struct order_host h = {.order = o, .id = r->host[i].id};
@@ -466,8 +464,6 @@ static void on_roster(struct roster *r)
 static bool read_order(struct order *o)
 {
     struct rpc_call *call = o->call;
-    time_t now = (time_t)(vi_clock_wall() / VI_SEC);
-    struct tm local;
 
     if (!rpc_copy_text(call, o->of_env ? "env" : "guest", o->subject, sizeof o->subject) ||
         !rpc_copy_text(call, "snapshot", o->name, sizeof o->name))
@@ -475,8 +471,9 @@ static bool read_order(struct order *o)
     o->force = rpc_flag(call, "force");
     o->check = rpc_flag(call, "check");
 
-    if (o->verb == TAKES && !o->name[0] && localtime_r(&now, &local))
-        strftime(o->name, sizeof o->name, "%Y%m%d-%H%M%S", &local);
+    if (o->verb == TAKES && !o->name[0])
+        snprintf(o->name, sizeof o->name, "%.15s",
+                 LOCAL_TIME_OF(vi_clock_wall() / VI_SEC, "%Y%m%d-%H%M%S"));
     return o->verb == LISTS || snap_name_ok(o->name) ||
            rpc_refuse(call, VI_EINVAL,
                       "`%s` is not a snapshot's name: use up to %d letters, digits, `_`, `.` and "

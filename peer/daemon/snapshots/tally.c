@@ -82,11 +82,10 @@ void tally_merge(struct tally *t, const struct tally *more)
 
 unsigned tally_find(const struct tally *t, const char *text, const struct tally_row **found)
 {
-    char id[VI_ID_TEXT];
     unsigned n = 0;
 
     for (const struct tally_row *row = t->row; row < t->row + t->n; row++)
-        if (!strcmp(row->name, text) || !strcmp(vi_id_format(&row->id, id), text)) {
+        if (!strcmp(row->name, text) || !strcmp(ID_TEXT_OF(&row->id), text)) {
             *found = row;
             n++;
         }

@@ -95,9 +95,8 @@ void agent_declared_forget(struct agent *a, const struct agent_env *e)
 static void remove_pair(struct agent *a, const struct vi_id *id, struct agent_env *e)
 {
     struct pair p = pair_of(id);
-    int index = (int)if_nametoindex(p.port);
-    if (index)
-        (void)agent_link_remove(index);
+
+    (void)netdev_remove(p.port);
     if (!e)
         return;
 
@@ -143,7 +142,7 @@ static unsigned port_mtu(const struct agent_links *links, const struct agent_lin
 
 static int make_pair(const struct pair *p, unsigned mtu, char *why, size_t cap)
 {
-    int err = if_nametoindex(p->port) ? 0 : agent_link_pair(p->port, port_mac, p->end);
+    int err = if_nametoindex(p->port) ? 0 : netdev_pair(p->port, port_mac, p->end, -1);
     if (err)
         return vi_fail(VI_EIO, why, cap, "%s: can't make it (modprobe veth): %s", p->port,
                        strerror(err));

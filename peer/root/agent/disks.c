@@ -49,8 +49,7 @@ static void keep_hashes(struct agent_job *j)
     struct agent_hashes *there = NULL;
     int err = is_stream(j->fd) ? 0 : VI_EINVAL;
     int old = err ? -1 : take_hashes(j->a, &j->q);
-    if (old >= 0)
-        close(old); /* from an earlier attempt */
+    file_close(old); /* from an earlier attempt */
     for (unsigned i = 0; i < AGENT_HASHES_MAX && !there; i++)
         if (j->a->hashes[i].fd < 0)
             there = &j->a->hashes[i];

@@ -99,7 +99,7 @@ static void read_chains(struct chains *all)
     g = mnl_nlmsg_put_extra_header(h, sizeof *g);
     g->nfgen_family = NFPROTO_UNSPEC;
     g->version = NFNETLINK_V0;
-    (void)agent_netlink_ask(NETLINK_NETFILTER, h, on_chain, all);
+    (void)netlink_ask(NETLINK_NETFILTER, h, on_chain, all);
 }
 
 /* ---- does it apply? -------------------------------------------------------------------------- */
@@ -112,13 +112,11 @@ static bool legacy(bool ipv6)
 static bool calls_ip(const char *bridge)
 {
     static const char *const family[] = {"iptables", "ip6tables"};
-    char path[96];
     bool called = false;
     for (unsigned i = 0; i < 2; i++) {
-        snprintf(path, sizeof path, "/proc/sys/net/bridge/bridge-nf-call-%s", family[i]);
-        called |= file_has(path, "1");
-        snprintf(path, sizeof path, "/sys/class/net/%.15s/bridge/nf_call_%s", bridge, family[i]);
-        called |= file_has(path, "1");
+        called |= file_has(PATH_OF("/proc/sys/net/bridge/bridge-nf-call-%s", family[i]), "1");
+        called |=
+            file_has(PATH_OF("/sys/class/net/%.15s/bridge/nf_call_%s", bridge, family[i]), "1");
     }
     return called;
 }
@@ -141,9 +139,7 @@ static void add(char *out, size_t size, const char *command)
 
 static bool installed(const char *program)
 {
-    char path[64];
-    snprintf(path, sizeof path, "/usr/sbin/%s", program);
-    return access(path, X_OK) == 0;
+    return access(PATH_OF("/usr/sbin/%s", program), X_OK) == 0;
 }
 
 /* firewalld also drops IPv6 that comes from where this host has no route to, as guests' does. */

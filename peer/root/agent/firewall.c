@@ -120,7 +120,7 @@ static int ask(struct batch *b, uint32_t seq, const char *guards)
 {
     _Alignas(struct nlmsghdr) char reply[8192];
     int result = -1;
-    struct mnl_socket *s = agent_netlink_send(NETLINK_NETFILTER, b->data, b->len);
+    struct mnl_socket *s = netlink_send(NETLINK_NETFILTER, b->data, b->len);
     if (!s)
         return errno;
     while (result < 0) {

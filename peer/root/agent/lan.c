@@ -21,12 +21,8 @@
 #include "peer/root/agent/tap.h"
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/system/netdev.h"
 #include "peer/common/link/iface.h"
-
-static int control_socket(void)
-{
-    return socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-}
 
 /* Gives the host's first address on the interface, except link-local ones. False: it has none. */
 static bool has_address(const char *iface, char *out, socklen_t size)
@@ -53,16 +49,15 @@ static bool has_address(const char *iface, char *out, socklen_t size)
     return found;
 }
 
-static int judge(int fd, const char *iface, char *why, size_t why_size)
+int agent_iface_check(const char *iface, char *why, size_t why_size)
 {
     char address[INET6_ADDRSTRLEN];
-    struct ifreq r;
+    struct ifreq r = {0};
     if (!iface_may_be_declared(iface) || !strncmp(iface, "vif", 3))
         return vi_fail(VI_EINVAL, why, why_size,
                        "%s is an environment's or a guest's own: name an interface of the host",
                        iface);
-    agent_ifreq(&r, iface);
-    if (ioctl(fd, SIOCGIFHWADDR, &r))
+    if (!netdev_ask(iface, SIOCGIFHWADDR, &r))
         return vi_fail(VI_ENOTFOUND, why, why_size, "there is no interface %s", iface);
     if (r.ifr_hwaddr.sa_family != ARPHRD_ETHER)
         return vi_fail(VI_EINVAL, why, why_size, "%s is no Ethernet interface", iface);
@@ -75,26 +70,6 @@ static int judge(int fd, const char *iface, char *why, size_t why_size)
     return 0;
 }
 
-int agent_iface_check(const char *iface, char *why, size_t why_size)
-{
-    int err, fd = control_socket();
-    if (fd < 0)
-        return agent_cant(why, why_size, iface, "make a socket");
-    err = judge(fd, iface, why, why_size);
-    close(fd);
-    return err;
-}
-
-static int put_up(int fd, const char *iface)
-{
-    struct ifreq r;
-    agent_ifreq(&r, iface);
-    if (ioctl(fd, SIOCGIFFLAGS, &r))
-        return -1;
-    r.ifr_flags = (short)(r.ifr_flags | IFF_UP);
-    return ioctl(fd, SIOCSIFFLAGS, &r);
-}
-
 /* An interface that is heard in full is also set up. */
 static int listen_to(const char *iface, uint16_t protocol, struct sock_fprog filter, char *why,
                      size_t why_size)
@@ -104,7 +79,7 @@ static int listen_to(const char *iface, uint16_t protocol, struct sock_fprog fil
     if (fd < 0)
         return agent_cant(why, why_size, iface, "make a packet socket");
     at.sll_ifindex = (int)if_nametoindex(iface);
-    if (!at.sll_ifindex || (protocol == ETH_P_ALL && put_up(fd, iface)) ||
+    if (!at.sll_ifindex || (protocol == ETH_P_ALL && !netdev_change_flags(iface, IFF_UP, 0)) ||
         setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) ||
         bind(fd, (struct sockaddr *)&at, sizeof at)) {
         int err = agent_cant(why, why_size, iface, "listen on it");
@@ -136,35 +111,16 @@ int agent_iface_hear_heads(const char *bridge, char *why, size_t why_size)
     return listen_to(bridge, ETH_P_ARP, (struct sock_fprog){ARRAY_SIZE(only), only}, why, why_size);
 }
 
-/* Keeps errno. */
-static void fd_close(int fd)
+static bool change_port(const char *iface, const char *bridge, unsigned long what)
 {
-    int kept = errno;
-    close(fd);
-    errno = kept;
-}
-
-static int port(const char *iface, const char *bridge, unsigned long what)
-{
-    struct ifreq r;
-    int err, fd = control_socket();
-    if (fd < 0)
-        return -1;
-    agent_ifreq(&r, bridge);
-    r.ifr_ifindex = (int)if_nametoindex(iface);
-    if ((what == SIOCBRADDIF) == iface_in_bridge(iface, bridge))
-        err = 0;
-    else
-        err = ioctl(fd, what, &r);
-    if (!err && what == SIOCBRADDIF)
-        err = put_up(fd, iface);
-    fd_close(fd);
-    return err;
+    return netdev_ask(bridge, what, &(struct ifreq){.ifr_ifindex = (int)if_nametoindex(iface)});
 }
 
 int agent_iface_join(const char *iface, const char *bridge, char *why, size_t why_size)
 {
-    if (!port(iface, bridge, SIOCBRADDIF))
+    bool is_in = iface_in_bridge(iface, bridge) || change_port(iface, bridge, SIOCBRADDIF);
+
+    if (is_in && netdev_change_flags(iface, IFF_UP, 0))
         return 0;
     if (errno != EBUSY)
         return agent_cant(why, why_size, iface, "put it into the bridge");
@@ -173,7 +129,7 @@ int agent_iface_join(const char *iface, const char *bridge, char *why, size_t wh
 
 int agent_iface_part(const char *iface, const char *bridge, char *why, size_t why_size)
 {
-    return port(iface, bridge, SIOCBRDELIF)
+    return iface_in_bridge(iface, bridge) && !change_port(iface, bridge, SIOCBRDELIF)
                ? agent_cant(why, why_size, iface, "take it out of the bridge")
                : 0;
 }

@@ -5,7 +5,6 @@
 #include <libmnl/libmnl.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
-#include <linux/veth.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,23 +18,6 @@
 
 #define SEQ        1
 #define DUMP_TRIES 10
-#define REPLY      32768 /* what the kernel recommends for a dump */
-
-struct mnl_socket *agent_netlink_send(int bus, const void *request, size_t len)
-{
-    struct timeval second = {.tv_sec = 1};
-    struct mnl_socket *s = mnl_socket_open2(bus, SOCK_CLOEXEC);
-
-    if (s && (mnl_socket_bind(s, 0, MNL_SOCKET_AUTOPID) < 0 ||
-              setsockopt(mnl_socket_get_fd(s), SOL_SOCKET, SO_RCVTIMEO, &second, sizeof second) ||
-              mnl_socket_sendto(s, request, len) < 0)) {
-        int kept = errno;
-        mnl_socket_close(s);
-        errno = kept;
-        return NULL;
-    }
-    return s;
-}
 
 static int on_bridge(const struct nlattr *a, void *arg)
 {
@@ -96,41 +78,9 @@ static int on_link(const struct nlmsghdr *h, void *arg)
     return MNL_CB_OK;
 }
 
-int agent_netlink_ask(int bus, const struct nlmsghdr *h, mnl_cb_t each, void *arg)
-{
-    _Alignas(struct nlmsghdr) char reply[REPLY];
-    struct mnl_socket *s = agent_netlink_send(bus, h, h->nlmsg_len);
-    int more = MNL_CB_OK, err;
-    if (!s)
-        return errno;
-    while (more == MNL_CB_OK) {
-        ssize_t n = mnl_socket_recvfrom(s, reply, sizeof reply);
-        more =
-            n < 0 ? -1
-                  : mnl_cb_run(reply, (size_t)n, h->nlmsg_seq, mnl_socket_get_portid(s), each, arg);
-    }
-    err = more < 0 ? errno : 0;
-    mnl_socket_close(s);
-    return err;
-}
-
-static struct nlmsghdr *message(char *buffer, uint16_t type, int index)
-{
-    struct nlmsghdr *h = mnl_nlmsg_put_header(buffer);
-    struct ifinfomsg *i;
-    h->nlmsg_type = type;
-    h->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK;
-    h->nlmsg_seq = SEQ;
-    i = mnl_nlmsg_put_extra_header(h, sizeof *i);
-    i->ifi_family = AF_UNSPEC;
-    i->ifi_index = index;
-    return h;
-}
-
 int agent_links_read(struct agent_links *l)
 {
-    _Alignas(struct nlmsghdr) char buffer[128];
-    struct nlmsghdr *h = message(buffer, RTM_GETLINK, 0);
+    struct nlmsghdr *h = NETDEV_MESSAGE(RTM_GETLINK, 0);
     int err = EINTR;
 
     h->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
@@ -138,7 +88,7 @@ int agent_links_read(struct agent_links *l)
     /* The kernel marks a list as interrupted if an interface has come or gone meanwhile. */
     for (unsigned i = 0; i < DUMP_TRIES && err == EINTR; i++) {
         l->n = 0;
-        err = agent_netlink_ask(NETLINK_ROUTE, h, on_link, l);
+        err = netlink_ask(NETLINK_ROUTE, h, on_link, l);
     }
     return err == ENOMEM ? VI_ENOMEM : err ? VI_EIO : 0;
 }
@@ -184,37 +134,9 @@ int agent_links_watch(void)
 
 static int set_number(int index, uint16_t attribute, uint32_t value)
 {
-    _Alignas(struct nlmsghdr) char buffer[128];
-    struct nlmsghdr *h = message(buffer, RTM_NEWLINK, index);
+    struct nlmsghdr *h = NETDEV_MESSAGE(RTM_NEWLINK, index);
     mnl_attr_put_u32(h, attribute, value);
-    return agent_netlink_ask(NETLINK_ROUTE, h, NULL, NULL);
-}
-
-int agent_link_pair(const char *first, const uint8_t mac[6], const char *second)
-{
-    _Alignas(struct nlmsghdr) char buffer[256] = {0};
-    struct nlmsghdr *h = message(buffer, RTM_NEWLINK, 0);
-    struct nlattr *info, *data, *peer;
-    h->nlmsg_flags |= NLM_F_CREATE | NLM_F_EXCL;
-    mnl_attr_put_strz(h, IFLA_IFNAME, first);
-    mnl_attr_put(h, IFLA_ADDRESS, 6, mac);
-
-    info = mnl_attr_nest_start(h, IFLA_LINKINFO);
-    mnl_attr_put_strz(h, IFLA_INFO_KIND, "veth");
-    data = mnl_attr_nest_start(h, IFLA_INFO_DATA);
-    peer = mnl_attr_nest_start(h, VETH_INFO_PEER);
-    (void)mnl_nlmsg_put_extra_header(h, sizeof(struct ifinfomsg));
-    mnl_attr_put_strz(h, IFLA_IFNAME, second);
-    mnl_attr_nest_end(h, peer);
-    mnl_attr_nest_end(h, data);
-    mnl_attr_nest_end(h, info);
-    return agent_netlink_ask(NETLINK_ROUTE, h, NULL, NULL);
-}
-
-int agent_link_remove(int index)
-{
-    _Alignas(struct nlmsghdr) char buffer[128];
-    return agent_netlink_ask(NETLINK_ROUTE, message(buffer, RTM_DELLINK, index), NULL, NULL);
+    return netlink_ask(NETLINK_ROUTE, h, NULL, NULL);
 }
 
 int agent_link_join(int port, int bridge)
@@ -241,5 +163,5 @@ int agent_link_station(int port, const uint8_t mac[6])
     n->ndm_state = NUD_NOARP;
     n->ndm_flags = NTF_MASTER;
     mnl_attr_put(h, NDA_LLADDR, 6, mac);
-    return agent_netlink_ask(NETLINK_ROUTE, h, NULL, NULL);
+    return netlink_ask(NETLINK_ROUTE, h, NULL, NULL);
 }

@@ -3,14 +3,8 @@
 #ifndef PEER_AGENT_LINKS_H
 #define PEER_AGENT_LINKS_H
 
-#include <libmnl/libmnl.h>
-
+#include "peer/base/system/netdev.h"
 #include "peer/root/agent/tap.h"
-
-/* Sends a request on a new socket, whose reads wait for one second. NULL: errno says why. */
-struct mnl_socket *agent_netlink_send(int bus, const void *request, size_t len);
-/* The same, and reads until the kernel has answered all of it. Returns 0 or an errno. */
-int agent_netlink_ask(int bus, const struct nlmsghdr *h, mnl_cb_t each, void *arg);
 
 struct agent_link {
     char name[AGENT_IFNAME];
@@ -47,9 +41,5 @@ int agent_link_mtu(int index, unsigned mtu);
 /* Puts an interface into a bridge, and takes it out of another one before. Needs CAP_NET_ADMIN.
  * Returns 0 or an errno. */
 int agent_link_join(int port, int bridge);
-/* Makes a pair of virtual interfaces, which are down. The first one has this MAC. Both return 0 or
- * an errno. */
-int agent_link_pair(const char *first, const uint8_t mac[6], const char *second);
-int agent_link_remove(int index);
 
 #endif

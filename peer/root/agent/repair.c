@@ -11,7 +11,6 @@
 #include "peer/root/agent/internal.h"
 
 #include <net/if.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -20,6 +19,7 @@
 #include "peer/root/agent/links.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 
 #define OFTEN   5             /* repairs that are nobody's business, if a quiet time follows */
 #define CALM    (60 * VI_SEC) /* this quiet time */
@@ -38,24 +38,18 @@ struct look {
 };
 
 /* Writes the text unless there is one already: the first cause explains the others. */
-static void say(char *out, size_t size, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-static void say(char *out, size_t size, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static void say(char *out, size_t size, const char *fmt, ...)
 {
-    va_list ap;
     if (out[0])
         return;
-    va_start(ap, fmt);
-    vsnprintf(out, size, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(out, size, fmt);
 }
 
 /* ---- who it was ------------------------------------------------------------------------------ */
 
 static bool state_has(const char *folder, int index, const char *word)
 {
-    char path[96];
-    snprintf(path, sizeof path, "%s/%d", folder, index);
-    return file_has(path, word);
+    return file_has(PATH_OF("%s/%d", folder, index), word);
 }
 
 /* The kernel doesn't tell who changes an interface. But both services write down which ones they

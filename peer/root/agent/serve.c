@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "overlay/overlay.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/common/link/wire.h"
 #include "xen/quiesce.h"
@@ -68,8 +69,7 @@ void agent_send_pages(struct agent_job *j, const char *method, const struct code
 
 static void agent_end_job(struct agent_job *j)
 {
-    if (j->fd >= 0)
-        close(j->fd);
+    file_close(j->fd);
     if (j->stream >= 0) {
         close(j->a->streams[j->stream]);
         j->a->streams[j->stream] = -1;
@@ -527,11 +527,9 @@ static void go_realtime(struct agent_job *j)
     const char *name = j->a->options->user;
     const struct passwd *user = name ? getpwnam(name) : NULL;
     pid_t thread = (pid_t)j->q.value;
-    char path[32];
     struct stat owner;
 
-    snprintf(path, sizeof path, "/proc/%d", (int)thread);
-    if (!user || stat(path, &owner) || owner.st_uid != user->pw_uid)
+    if (!user || stat(PATH_OF("/proc/%d", (int)thread), &owner) || owner.st_uid != user->pw_uid)
         agent_answer(j, VI_ENOTFOUND, "the peer's user has no such thread");
     else if (sched_setscheduler(thread, SCHED_FIFO, &(struct sched_param){.sched_priority = 1}))
         agent_answer(j, VI_EIO, strerror(errno));

@@ -1,10 +1,8 @@
 /* Makes the environments' bridges and TAPs. See tap.h. */
 #include "peer/root/agent/tap.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/if_bridge.h>
 #include <linux/if_tun.h>
 #include <linux/sockios.h>
 #include <net/if.h>
@@ -18,8 +16,8 @@
 #include "peer/root/agent/firewall.h"
 #include "peer/root/agent/links.h"
 #include "peer/base/fail.h"
-
-#define PORTS_MAX 1024
+#include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 
 void agent_bridge_name(const struct vi_id *e, char out[AGENT_IFNAME])
 {
@@ -36,59 +34,31 @@ int agent_cant(char *why, size_t why_size, const char *name, const char *what)
     return vi_fail(VI_EIO, why, why_size, "%s: can't %s: %s", name, what, strerror(errno));
 }
 
-static int control_socket(char *why, size_t why_size)
+/* The host doesn't answer ARP there, see keep_ip_off(). */
+static bool set_up(const char *name)
 {
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        snprintf(why, why_size, "can't make a socket: %s", strerror(errno));
-    return fd;
+    return netdev_change_flags(name, IFF_UP | IFF_NOARP, 0);
 }
 
-void agent_ifreq(struct ifreq *r, const char *name)
+static bool set_mtu(const char *name, unsigned mtu)
 {
-    memset(r, 0, sizeof *r);
-    snprintf(r->ifr_name, sizeof r->ifr_name, "%.15s", name);
-}
-
-static int set_mtu(int fd, const char *name, unsigned mtu)
-{
-    struct ifreq r;
-    agent_ifreq(&r, name);
-    r.ifr_mtu = (int)mtu;
-    return ioctl(fd, SIOCSIFMTU, &r);
-}
-
-/* Sets an interface up or down. The host doesn't answer ARP there, see keep_ip_off(). */
-static int set_up(int fd, const char *name, bool up)
-{
-    struct ifreq r;
-    agent_ifreq(&r, name);
-    if (ioctl(fd, SIOCGIFFLAGS, &r))
-        return -1;
-    r.ifr_flags = (short)(up ? r.ifr_flags | IFF_UP | IFF_NOARP : r.ifr_flags & ~IFF_UP);
-    return ioctl(fd, SIOCSIFFLAGS, &r);
+    return netdev_ask(name, SIOCSIFMTU, &(struct ifreq){.ifr_mtu = (int)mtu});
 }
 
 /* Writes only if the value differs, because every write to a bridge's setting is reported to all
  * programs that watch interfaces. */
 static void set_number(const char *path, const char *value)
 {
-    char now[16] = "";
-    int fd = open(path, O_RDWR | O_CLOEXEC);
-    ssize_t n;
-    if (fd < 0)
-        return; /* the setting doesn't exist, for example without IPv6 */
-    n = read(fd, now, sizeof now - 1);
-    if (n > 0 && strtoul(now, NULL, 0) != strtoul(value, NULL, 0))
-        n = pwrite(fd, value, strlen(value), 0);
-    close(fd);
+    char now[16];
+
+    /* The setting may not exist, for example without IPv6. */
+    if (file_read_line(path, now, sizeof now) && strtoul(now, NULL, 0) != strtoul(value, NULL, 0))
+        (void)file_write_text(path, value);
 }
 
 static void set_sysctl(const char *family, const char *name, const char *what, const char *value)
 {
-    char path[96];
-    snprintf(path, sizeof path, "/proc/sys/net/%s/conf/%.15s/%s", family, name, what);
-    set_number(path, value);
+    set_number(PATH_OF("/proc/sys/net/%s/conf/%.15s/%s", family, name, what), value);
 }
 
 /* A bridge takes frames to a link-local group (01:80:c2:00:00:0x, IEEE 802.1Q, table 8-1) for its
@@ -98,9 +68,7 @@ static void set_sysctl(const char *family, const char *name, const char *what, c
  * forwarded without STP, and :01 (PAUSE) is never forwarded. */
 static void set_mask(const char *name, const char *of, const char *value)
 {
-    char path[96];
-    snprintf(path, sizeof path, "/sys/class/net/%.15s/%s/group_fwd_mask", name, of);
-    set_number(path, value);
+    set_number(PATH_OF("/sys/class/net/%.15s/%s/group_fwd_mask", name, of), value);
 }
 
 /* Keeps guests from reaching the host over IP.
@@ -128,51 +96,32 @@ static void keep_port_off(const char *port)
 
 void agent_bridge_keep_host_out(const char *bridge, const char *lan)
 {
-    char path[64];
-    struct dirent *port;
-    DIR *ports;
     keep_ip_off(bridge);
     set_mask(bridge, "bridge", "0xfff8");
-    snprintf(path, sizeof path, "/sys/class/net/%.15s/brif", bridge);
-    ports = opendir(path);
-    while (ports && (port = readdir(ports)))
-        if (port->d_name[0] != '.' && strcmp(port->d_name, lan))
-            keep_port_off(port->d_name);
-    if (ports)
-        closedir(ports);
+    EACH_NAME (port, PATH_OF("/sys/class/net/%.15s/brif", bridge))
+        if (strcmp(port.name, lan))
+            keep_port_off(port.name);
 }
 
 int agent_bridge_open(const char *bridge, unsigned mtu, char *why, size_t why_size)
 {
-    int err = 0, fd = control_socket(why, why_size);
-    if (fd < 0)
-        return VI_EIO;
-    if (ioctl(fd, SIOCBRADDBR, bridge) && errno != EEXIST)
-        err = agent_cant(why, why_size, bridge, "make the bridge");
-    if (!err) {
-        keep_ip_off(bridge);
-        set_mask(bridge, "bridge", "0xfff8");
-        if (set_mtu(fd, bridge, mtu) || set_up(fd, bridge, true))
-            err = agent_cant(why, why_size, bridge, "set the bridge up");
-    }
-    close(fd);
-    return err;
-}
+    if (!netdev_ask(bridge, SIOCBRADDBR, &(struct ifreq){0}) && errno != EEXIST)
+        return agent_cant(why, why_size, bridge, "make the bridge");
 
-/* Also if it is in another bridge. */
-static int join_bridge(const char *bridge, const char *port)
-{
-    errno = agent_link_join((int)if_nametoindex(port), (int)if_nametoindex(bridge));
-    return errno ? -1 : 0;
+    keep_ip_off(bridge);
+    set_mask(bridge, "bridge", "0xfff8");
+    if (!set_mtu(bridge, mtu) || !set_up(bridge))
+        return agent_cant(why, why_size, bridge, "set the bridge up");
+    return 0;
 }
 
 static int attach(const char *tap, bool queues, char *why, size_t why_size)
 {
-    struct ifreq r;
+    struct ifreq r = {0};
     int size = 10, fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return agent_cant(why, why_size, "/dev/net/tun", "open it (modprobe tun)");
-    agent_ifreq(&r, tap);
+    snprintf(r.ifr_name, sizeof r.ifr_name, "%.15s", tap);
     r.ifr_flags = (short)(IFF_TAP | IFF_NO_PI | IFF_VNET_HDR | (queues ? IFF_MULTI_QUEUE : 0));
     if (ioctl(fd, TUNSETIFF, &r) || ioctl(fd, TUNSETVNETHDRSZ, &size)) {
         int err = agent_cant(why, why_size, tap, "make the TAP");
@@ -189,27 +138,22 @@ int agent_tap_queue(const char *tap, char *why, size_t why_size)
 
 int agent_tap_join(const char *tap, const char *bridge, unsigned mtu, char *why, size_t why_size)
 {
-    int err = 0, fd = control_socket(why, why_size);
-    if (fd < 0)
-        return VI_EIO;
+    int err = 0;
+
+    /* Its MTU comes first, since a bridge takes the least of its ports. */
     keep_ip_off(tap);
-    if (set_mtu(fd, tap, agent_port_mtu(mtu)) || join_bridge(bridge, tap) || set_up(fd, tap, true))
+    if (!set_mtu(tap, agent_port_mtu(mtu)) ||
+        (errno = agent_link_join((int)if_nametoindex(tap), (int)if_nametoindex(bridge))) ||
+        !set_up(tap))
         err = agent_cant(why, why_size, tap, "put the TAP into its bridge");
     keep_port_off(tap);
-    close(fd);
     return err;
 }
 
 int agent_port_up(const char *name, unsigned mtu, char *why, size_t why_size)
 {
-    int err = 0, fd = control_socket(why, why_size);
-    if (fd < 0)
-        return VI_EIO;
     keep_ip_off(name);
-    if (set_mtu(fd, name, mtu) || set_up(fd, name, true))
-        err = agent_cant(why, why_size, name, "set it up");
-    close(fd);
-    return err;
+    return set_mtu(name, mtu) && set_up(name) ? 0 : agent_cant(why, why_size, name, "set it up");
 }
 
 int agent_tap_open(const char *tap, const char *bridge, unsigned mtu, bool queues, char *why,
@@ -226,51 +170,32 @@ int agent_tap_open(const char *tap, const char *bridge, unsigned mtu, bool queue
 
 int agent_bridge_remove(const char *bridge, char *why, size_t why_size)
 {
-    int ports[PORTS_MAX], err = 0;
-    struct ifreq r;
-    unsigned long args[4] = {BRCTL_GET_PORT_LIST, (unsigned long)(uintptr_t)ports, PORTS_MAX, 0};
-    int fd = control_socket(why, why_size);
-    if (fd < 0)
-        return VI_EIO;
+    int ports[NETDEV_PORTS];
+    char name[IF_NAMESIZE] = "?";
     if (!if_nametoindex(bridge)) { /* somebody else has removed it, but its chain may still exist */
         agent_guard_remove(bridge);
-        goto out;
+        return 0;
     }
-    memset(ports, 0, sizeof ports);
-    agent_ifreq(&r, bridge);
-    r.ifr_data = (char *)args;
-    if (ioctl(fd, SIOCDEVPRIVATE, &r) < 0) {
-        err = agent_cant(why, why_size, bridge, "list what is in the bridge");
-        goto out;
-    }
-    for (int i = 0; i < PORTS_MAX; i++)
+
+    if (!netdev_ports(bridge, ports))
+        return agent_cant(why, why_size, bridge, "list what is in the bridge");
+    for (int i = 0; i < NETDEV_PORTS; i++)
         if (ports[i]) {
-            char name[IF_NAMESIZE] = "?";
             if_indextoname((unsigned)ports[i], name);
-            snprintf(why, why_size, "%s: %s is still in the bridge", bridge, name);
-            err = VI_ESTATE;
-            goto out;
+            return vi_fail(VI_ESTATE, why, why_size, "%s: %s is still in the bridge", bridge, name);
         }
-    if (set_up(fd, bridge, false) || ioctl(fd, SIOCBRDELBR, bridge))
-        err = agent_cant(why, why_size, bridge, "remove the bridge");
-    else
-        agent_guard_remove(bridge);
-out:
-    close(fd);
-    return err;
+
+    if (!netdev_change_flags(bridge, 0, IFF_UP) ||
+        !netdev_ask(bridge, SIOCBRDELBR, &(struct ifreq){0}))
+        return agent_cant(why, why_size, bridge, "remove the bridge");
+    agent_guard_remove(bridge);
+    return 0;
 }
 
 int agent_bridge_forget(const char *tap, char *why, size_t why_size)
 {
-    char path[96];
-    int err = 0, fd;
-    snprintf(path, sizeof path, "/sys/class/net/%.15s/brport/flush", tap);
-    fd = open(path, O_WRONLY | O_CLOEXEC);
-    if (fd < 0 && errno == ENOENT)
-        return 0; /* this namespace has no sysfs of its own: the entries age */
-    if (fd < 0 || write(fd, "1", 1) != 1)
-        err = agent_cant(why, why_size, tap, "make the bridge forget what was behind it");
-    if (fd >= 0)
-        close(fd);
-    return err;
+    /* If this namespace has no sysfs of its own, the entries age. */
+    if (file_write_text(PATH_OF("/sys/class/net/%.15s/brport/flush", tap), "1") || errno == ENOENT)
+        return 0;
+    return agent_cant(why, why_size, tap, "make the bridge forget what was behind it");
 }

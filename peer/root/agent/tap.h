@@ -7,9 +7,6 @@
 
 #define AGENT_IFNAME 16
 
-struct ifreq;
-/* Begins an ioctl's request about an interface. */
-void agent_ifreq(struct ifreq *r, const char *name);
 /* Says what can't be done with the interface, and errno's reason. Returns VI_EIO. */
 int agent_cant(char *why, size_t why_size, const char *name, const char *what);
 

@@ -78,19 +78,13 @@ static bool open_tap(struct trial *t)
     struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
     struct ifreq r = {.ifr_name = "vitest%d"};
     int size = HDR, one = 1;
-    char path[96];
     t->tap = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
     r.ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR;
     if (t->tap < 0 || ioctl(t->tap, TUNSETIFF, &r) || ioctl(t->tap, TUNSETVNETHDRSZ, &size) ||
         ioctl(t->tap, TUNSETOFFLOAD, (unsigned long)(TUN_F_CSUM | TUN_F_TSO4 | TUN_F_TSO6)))
         return false;
-    snprintf(path, sizeof path, "/proc/sys/net/ipv6/conf/%.15s/disable_ipv6", r.ifr_name);
     /* the kernel's own IPv6 frames would disturb the test */
-    int quiet = open(path, O_WRONLY | O_CLOEXEC);
-    if (quiet >= 0) {
-        (void)!write(quiet, "1", 1);
-        close(quiet);
-    }
+    (void)file_write_text(PATH_OF("/proc/sys/net/ipv6/conf/%.15s/disable_ipv6", r.ifr_name), "1");
     t->guest = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, htons(ETH_P_ALL));
     if (t->guest < 0)
         return false;

@@ -12,6 +12,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/root/agent/bridges/ovs.h"
 #include "peer/common/keeper/settings.h"
 
@@ -81,8 +82,7 @@ static void read_ovs(struct agent *a, void (*done)(void *arg), void *arg)
     int fd = q ? memfd_create("ports", MFD_CLOEXEC) : -1;
     FILE *table = fd >= 0 ? fdopen(fd, "r") : NULL;
     if (!table) {
-        if (fd >= 0)
-            close(fd);
+        file_close(fd);
         free(q);
         done(arg);
         return;

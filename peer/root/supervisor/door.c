@@ -7,16 +7,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/system/local.h"
 #include "peer/root/supervisor/supervisor.h"
 
+#define SOCKET  "%s/agent.sock"
 #define TRIES   100
 #define TRY_US  100000
 #define WAIT_S  5 /* for the link, once connected */
@@ -27,15 +26,8 @@ struct door {
     int fd;
     door_on_peer *on_peer;
     void *arg;
-    char path[sizeof((struct sockaddr_un *)0)->sun_path];
+    char path[PATH_MAX];
 };
-
-static bool address(struct sockaddr_un *sa, const char *run_dir)
-{
-    *sa = (struct sockaddr_un){.sun_family = AF_UNIX};
-    return snprintf(sa->sun_path, sizeof sa->sun_path, "%s/agent.sock", run_dir) <
-           (int)sizeof sa->sun_path;
-}
 
 /* Is the other side of the same user as this process, and so root? */
 static bool is_one_of_us(int fd)
@@ -64,26 +56,21 @@ static void on_readable(uv_poll_t *p, int status, int events)
 struct door *door_open(uv_loop_t *loop, const char *run_dir, door_on_peer *on_peer, void *arg)
 {
     struct door *d = calloc(1, sizeof *d);
-    struct sockaddr_un sa;
     if (!d)
         return NULL;
     d->on_peer = on_peer;
     d->arg = arg;
     d->poll.data = d;
-    d->fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (address(&sa, run_dir) && d->fd >= 0) {
-        memcpy(d->path, sa.sun_path, sizeof d->path);
-        unlink(d->path); /* of a supervisor that was killed; the lock says that none runs */
-        mode_t before = umask(0177);
-        int err = bind(d->fd, (struct sockaddr *)&sa, sizeof sa);
-        umask(before);
-        if (!err && !listen(d->fd, BACKLOG) && !uv_poll_init(loop, &d->poll, d->fd)) {
-            uv_poll_start(&d->poll, UV_READABLE, on_readable);
-            return d;
-        }
+
+    /* A socket that is there was a killed supervisor's: the lock says that none runs. */
+    snprintf(d->path, sizeof d->path, SOCKET, run_dir);
+    d->fd = local_listen(d->path, SOCK_SEQPACKET | SOCK_NONBLOCK, BACKLOG);
+    if (d->fd >= 0 && !uv_poll_init(loop, &d->poll, d->fd)) {
+        uv_poll_start(&d->poll, UV_READABLE, on_readable);
+        return d;
     }
-    vi_log(VI_LOG_ERROR, "supervisor", "%s/agent.sock: %s; check run-dir", run_dir,
-           strerror(errno));
+
+    vi_log(VI_LOG_ERROR, "supervisor", "%s: %s; check run-dir", d->path, strerror(errno));
     file_close(d->fd);
     free(d);
     return NULL;
@@ -105,15 +92,6 @@ void door_close(struct door *d)
 }
 
 /* ---- the peer child's side ---- */
-
-static int connect_once(const struct sockaddr_un *sa)
-{
-    int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && !connect(fd, (const struct sockaddr *)sa, sizeof *sa) && is_one_of_us(fd))
-        return fd;
-    file_close(fd);
-    return -1;
-}
 
 /* The first message has the link. -1: the supervisor has none to give at the moment. */
 static int take_link(int fd)
@@ -140,17 +118,15 @@ static int take_link(int fd)
 
 int peer_child_connect(const char *run_dir, int *agent_fd, int *word_fd, char *why, size_t cap)
 {
-    struct sockaddr_un sa;
-    for (int i = 0; address(&sa, run_dir) && i < TRIES; i++, usleep(TRY_US)) {
-        *word_fd = connect_once(&sa);
-        if (*word_fd < 0)
-            continue;
-        *agent_fd = take_link(*word_fd);
+    const char *path = PATH_OF(SOCKET, run_dir);
+
+    for (int i = 0; i < TRIES; i++, usleep(TRY_US)) {
+        *word_fd = local_connect(path, SOCK_SEQPACKET);
+        *agent_fd = *word_fd >= 0 && is_one_of_us(*word_fd) ? take_link(*word_fd) : -1;
         if (*agent_fd >= 0)
             return 0;
-        close(*word_fd);
+        file_close(*word_fd);
     }
     return vi_fail(VI_EIO, why, cap,
-                   "%s: the root process doesn't answer; is violin-agent.service running?",
-                   sa.sun_path);
+                   "%s: the root process doesn't answer; is violin-agent.service running?", path);
 }

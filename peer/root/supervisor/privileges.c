@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 
 #define CAPS_MAX 63
 
@@ -81,8 +82,7 @@ int make_owned_folder(const char *path, unsigned mode, const char *user, const c
         err =
             vi_fail(VI_EIO, why, why_size, "can't set the owner of %s: %s", path, strerror(errno));
     }
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return err;
 }
 

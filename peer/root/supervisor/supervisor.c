@@ -31,6 +31,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/systemd.h"
 #include "peer/common/link/fence.h"
@@ -99,9 +100,7 @@ static void on_kill_timer(uv_timer_t *t)
 
 static bool has_fenced_guests(const struct supervisor *s)
 {
-    char path[512];
-    snprintf(path, sizeof path, "%s/" FENCE_FILE, s->o->run_dir);
-    return access(path, F_OK) == 0;
+    return access(PATH_OF("%s/" FENCE_FILE, s->o->run_dir), F_OK) == 0;
 }
 
 static unsigned time_to_end(const struct child *c)
@@ -308,8 +307,7 @@ static void hand_out_configuration(struct supervisor *s)
     fd = open(s->o->config_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     if (link_notify(s->words, "configuration", NULL, s->o->config_file, fd))
         vi_log(VI_LOG_WARN, "supervisor", "can't hand the configuration to the peer");
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
 }
 
 /* The agent comes first, so that it has read the file when the peer next asks it something. */

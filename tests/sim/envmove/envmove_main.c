@@ -73,7 +73,7 @@ static void hostile(void)
             }
         }
         m.n++;
-        n = envmove_encode(&m, b, sizeof b);
+        n = encode_as(envmove_msg, &m, b, sizeof b);
         ev.data = b;
         ev.len = n > 0 ? (size_t)n : 0;
         (void)simhost_tell_moves(ew_host(ew->rep[1]), &ev);

@@ -9,6 +9,7 @@
 #include <sys/sysmacros.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/backends.h"
 #include "xen/xenstore_list.h"
@@ -53,12 +54,12 @@ static dev_t device_of(struct update *u, const char *backend)
 /* Each write wakes the kernel's watch, so an equal value is left alone. */
 static void set(struct update *u, const char *alias, const char *key, const char *value)
 {
-    char path[2 * BACKEND_PATH], has[VALUE];
+    char has[VALUE];
 
     if (backends_text(u->xs, alias, key, has, sizeof has) && !strcmp(has, value))
         return;
-    snprintf(path, sizeof path, "%s/%s", alias, key);
-    u->failed |= !xs_write(u->xs, XBT_NULL, path, value, (unsigned)strlen(value));
+    u->failed |=
+        !xs_write(u->xs, XBT_NULL, PATH_OF("%s/%s", alias, key), value, (unsigned)strlen(value));
 }
 
 static void keep(struct guest *g, const char *alias)
@@ -107,7 +108,6 @@ static void remove_if_empty(struct update *u, const char *folder)
 
 static void update_guest(struct update *u, const char *domid)
 {
-    char alias[2 * BACKEND_PATH];
     bool has_disks = false;
     struct guest g;
 
@@ -124,8 +124,8 @@ static void update_guest(struct update *u, const char *domid)
         }
     for (unsigned i = 0; i < g.n; i++)
         if (g.entries[i] && backends_is_alias(g.entries[i])) {
-            snprintf(alias, sizeof alias, "%s/%.64s", g.folder, g.entries[i]);
-            u->failed |= !xs_rm(u->xs, XBT_NULL, alias) && errno != ENOENT;
+            u->failed |= !xs_rm(u->xs, XBT_NULL, PATH_OF("%s/%.64s", g.folder, g.entries[i])) &&
+                         errno != ENOENT;
         }
     free(g.entries);
 

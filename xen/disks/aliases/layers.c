@@ -31,11 +31,10 @@ static bool read_loop(dev_t loop, char path[PATH_MAX], struct vi_id *hash)
 /* qemu-nbd gets its volume as its last argument (qcow2.c). */
 static dev_t served_volume(const char *nbd)
 {
-    char path[32], words[4 * DISK_PATH] = "";
+    char words[4 * DISK_PATH] = "";
     const char *last = words;
 
-    snprintf(path, sizeof path, "/proc/%d/cmdline", qcow2_server(nbd));
-    (void)file_read_text(path, words, sizeof words - 1);
+    (void)file_read_text(PATH_OF("/proc/%d/cmdline", qcow2_server(nbd)), words, sizeof words - 1);
     for (const char *word = words; *word; word += strlen(word) + 1)
         last = word;
     return number_of(last);

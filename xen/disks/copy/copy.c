@@ -184,8 +184,8 @@ static int route_writes(struct disk_copy *c, char *why, size_t cap)
     c->routed = true;
     err = (c->from.succeeds ? routes_tap : routes_copy)(&c->routes, nbd_path(c->nbd), why, cap);
     if (!err && !(c->guard = guard_start(c->from.fd, look, c))) {
-        snprintf(why, cap, "the root process has no memory, thread or descriptor left");
-        err = VI_ENOMEM;
+        err = vi_fail(VI_ENOMEM, why, cap,
+                      "the root process has no memory, thread or descriptor left");
     }
     return err;
 }
@@ -395,8 +395,8 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
     if (!err && !c->qemu)
         err = copier_open(c->copier, why, cap);
     if (!err && !(c->sender = sender_start(c->from.fd, DISK_PATIENCE_S(c->from.standby)))) {
-        snprintf(why, cap, "the root process has no memory, thread or descriptor left");
-        err = VI_ENOMEM;
+        err = vi_fail(VI_ENOMEM, why, cap,
+                      "the root process has no memory, thread or descriptor left");
     }
     if (!err && c->qemu && !(err = greet(c, why, cap)))
         return jobs_of(c)->begin(c->qemu, c->sender, hashes, why, cap);

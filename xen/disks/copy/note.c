@@ -17,7 +17,7 @@
 
 void note_about(struct note *n, const struct vi_id *copy, const char *bytes)
 {
-    char boot[VI_UUID_TEXT], id[VI_ID_TEXT];
+    char boot[VI_UUID_TEXT];
     uint64_t sectors;
     struct stat st;
 
@@ -26,7 +26,7 @@ void note_about(struct note *n, const struct vi_id *copy, const char *bytes)
         disk_sectors(bytes, &sectors))
         return;
     snprintf(n->subject, sizeof n->subject, "%s %s %" PRIu64 " %" PRIu64 " %" PRIu64 " ", boot,
-             vi_id_format(copy, id), (uint64_t)(S_ISBLK(st.st_mode) ? st.st_rdev : st.st_dev),
+             ID_TEXT_OF(copy), (uint64_t)(S_ISBLK(st.st_mode) ? st.st_rdev : st.st_dev),
              (uint64_t)st.st_ino, sectors);
 }
 

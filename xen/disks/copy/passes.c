@@ -140,8 +140,8 @@ int passes_finish(struct passes *p, char *why, size_t cap)
     while (!err && state == DISK_COPY_BUSY) {
         err = copier_step(p->copier, &state, why, cap);
         if (!err && state == DISK_COPY_BUSY && vi_clock_boottime() - p->began > LAST_PASS_MOST) {
-            snprintf(why, cap, "its last writes would keep the guest suspended for too long");
-            err = VI_ETIMEDOUT;
+            err = vi_fail(VI_ETIMEDOUT, why, cap,
+                          "its last writes would keep the guest suspended for too long");
         }
     }
     return err ? err : check_size(p, why, cap);

@@ -133,8 +133,7 @@ static int open_job(struct qemu_job **out, const struct disk_source *from, char 
 
     int err = find_node(j, &st, why, cap);
     if (!err && !j->node[0] && !user->device[0]) {
-        snprintf(why, cap, "the guest's QEMU doesn't have it open");
-        err = VI_ENOTFOUND;
+        err = vi_fail(VI_ENOTFOUND, why, cap, "the guest's QEMU doesn't have it open");
     }
     if (!err)
         err = check_one_way(j, why, cap);

@@ -114,11 +114,10 @@ static bool device_number(const char *device, char out[NUMBER])
 /* Only the kernel knows: xenstore calls an unbound disk connected. */
 static bool has_open(const struct vbd *v, const char *device)
 {
-    char path[128], is[NUMBER], wanted[NUMBER];
+    char is[NUMBER], wanted[NUMBER];
 
-    snprintf(path, sizeof path, DRIVER "%s/physical_device", v->name);
-    return file_read_line(path, is, sizeof is) && device_number(device, wanted) &&
-           !strcmp(is, wanted);
+    return file_read_line(PATH_OF(DRIVER "%s/physical_device", v->name), is, sizeof is) &&
+           device_number(device, wanted) && !strcmp(is, wanted);
 }
 
 /* ---- may it be rebound? */
@@ -132,26 +131,23 @@ static bool guest_wants_it(const struct vbd *v)
 /* In doubt it has. */
 static bool process_has(uint64_t pid, const char *path)
 {
-    char program[48], files[48];
     struct stat st;
 
-    snprintf(program, sizeof program, "/proc/%" PRIu64 "/exe", pid);
-    snprintf(files, sizeof files, "/proc/%" PRIu64 "/fd", pid);
-    return stat(program, &st) || stat(path, &st) || disk_is_in_folder(files, &st, false);
+    return stat(PATH_OF("/proc/%" PRIu64 "/exe", pid), &st) || stat(path, &st) ||
+           disk_is_in_folder(PATH_OF("/proc/%" PRIu64 "/fd", pid), &st, false);
 }
 
 /* QEMU writes to an emulated disk past the back end. It closes the disk when the guest's driver
  * unplugs it, and only the guest's next QEMU opens it again. */
 static bool is_emulated(const struct vbd *v, const struct disk_user *u, const char *path)
 {
-    char folder[BACKEND_PATH], type[8];
+    char type[8];
 
-    snprintf(folder, sizeof folder, "/libxl/%u", u->domid);
-    if (backends_text(v->xs, folder, "type", type, sizeof type) && strcmp(type, "hvm") != 0)
+    if (backends_text(v->xs, PATH_OF("/libxl/%u", u->domid), "type", type, sizeof type) &&
+        strcmp(type, "hvm") != 0)
         return false;
 
-    snprintf(folder, sizeof folder, "/local/domain/%u/image", u->domid);
-    uint64_t qemu = number_of(v, folder, "device-model-pid");
+    uint64_t qemu = number_of(v, PATH_OF("/local/domain/%u/image", u->domid), "device-model-pid");
     return process_has(qemu, path) || process_has(qemu, u->device);
 }
 

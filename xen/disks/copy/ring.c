@@ -15,6 +15,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/kernel/backends.h"
 
@@ -169,7 +170,7 @@ static int await_queue(struct waiting *w, const char *folder)
 
 static int await_disk(struct waiting *w, const char *backend)
 {
-    char front[BACKEND_PATH], queue[BACKEND_PATH + 24];
+    char front[BACKEND_PATH];
     int connected = backends_connected(w->xs, backend), err = 0;
     uint32_t queues = 1;
 
@@ -183,8 +184,7 @@ static int await_disk(struct waiting *w, const char *backend)
         return said(w, VI_EUNSUPPORTED, "the guest has too many queues for its disk");
 
     for (uint32_t i = 0; i < queues && !err; i++) {
-        snprintf(queue, sizeof queue, "%s/queue-%u", front, i);
-        err = await_queue(w, queue);
+        err = await_queue(w, PATH_OF("%s/queue-%u", front, i));
     }
     return err;
 }

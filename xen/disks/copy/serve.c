@@ -548,8 +548,8 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
 
     if (s.disk >= 0 && to->close)
         to->close(to->arg, s.disk);
-    else if (s.disk >= 0)
-        close(s.disk);
+    else
+        file_close(s.disk);
     disk_hasher_clear(&s.hasher);
     free(s.data);
     free(s.scratch);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/kernel/backends.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/qemu_job.h"
@@ -37,7 +38,7 @@ static bool is_violins(dev_t number)
 /* The device that the kernel's back end has open: the volume, or a loop device on the file. */
 static bool kernel_has(const struct search *s, const struct disk_backend *b, char device[DISK_PATH])
 {
-    char text[TEXT], place[64];
+    char text[TEXT];
     unsigned major_is, minor_is;
 
     if (!backends_text(s->xs, b->path, "physical-device", text, sizeof text) ||
@@ -48,8 +49,8 @@ static bool kernel_has(const struct search *s, const struct disk_backend *b, cha
         return s->wanted.st_rdev == makedev(major_is, minor_is);
     }
 
-    snprintf(place, sizeof place, "/sys/dev/block/%u:%u", major_is, minor_is);
-    ssize_t n = readlink(place, text, sizeof text - 1);
+    ssize_t n =
+        readlink(PATH_OF("/sys/dev/block/%u:%u", major_is, minor_is), text, sizeof text - 1);
     text[n > 0 ? n : 0] = '\0';
     const char *name = strrchr(text, '/');
     snprintf(device, DISK_PATH, "/dev%.32s", name ? name : "");

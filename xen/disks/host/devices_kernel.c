@@ -136,13 +136,11 @@ static bool is_drained(const struct disk_way *w)
 /* The tap leads to this host's disk alone, and a write to it isn't taken for another program's. */
 static int open_tap(const struct disk_way *w)
 {
-    char node[DISK_PATH];
     struct dm_info tap;
 
     if (dm_info(route_name(w->device, ROUTE_TAP).name, &tap, NULL, 0))
         return -1;
-    snprintf(node, sizeof node, "/dev/dm-%u", minor(tap.number));
-    return open(node, O_WRONLY | O_DIRECT | O_CLOEXEC);
+    return open(PATH_OF("/dev/dm-%u", minor(tap.number)), O_WRONLY | O_DIRECT | O_CLOEXEC);
 }
 
 static bool rewrite(const struct disk_way *w, const uint8_t *data, size_t length, uint64_t at)

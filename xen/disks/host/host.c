@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +16,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/host/points/points.h"
 
@@ -160,14 +160,11 @@ void disk_job_done(struct disk_job *j)
 
 bool disk_job_fail(struct disk_job *j, int err, const char *fmt, ...)
 {
-    va_list words;
     if (j->err)
         return false;
 
     j->err = err;
-    va_start(words, fmt);
-    vsnprintf(j->why, sizeof j->why, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(j->why, sizeof j->why, fmt);
     return false;
 }
 

@@ -144,11 +144,6 @@ static void abandon_work(struct disk_job *j)
     disk_store_abandon(j->host->store, &j->record);
 }
 
-static void on_abandoned(void *arg, int err, const char *detail)
-{
-    (void)arg, (void)err, (void)detail;
-}
-
 /* The job names no disk, so that a failover passes it. Without a job, the draft goes when the store
  * opens again. */
 void keep_drop_draft_later(struct disk_way *w)
@@ -157,7 +152,7 @@ void keep_drop_draft_later(struct disk_way *w)
         return;
 
     int err;
-    struct disk_job *j = disk_job_new(w->host, on_abandoned, NULL, &err);
+    struct disk_job *j = disk_job_new(w->host, hv_ignore, NULL, &err);
     if (j) {
         j->record = w->keeps.draft.bytes;
         disk_job_submit(j, abandon_work, NULL);

@@ -296,15 +296,10 @@ static void run(struct disk_job *j, struct snap_session *s, enum snap_step step)
     (step == SNAP_FREEZE ? disk_job_apart : disk_job_submit)(j, work[step], stepped);
 }
 
-static void ignore(void *arg, int err, const char *detail)
-{
-    (void)arg, (void)err, (void)detail;
-}
-
 static int run_unawaited(struct disk_host *h, struct snap_session *s, enum snap_step step)
 {
     int err;
-    struct disk_job *j = disk_job_new(h, ignore, NULL, &err);
+    struct disk_job *j = disk_job_new(h, hv_ignore, NULL, &err);
 
     if (j)
         run(j, s, step);

@@ -365,8 +365,7 @@ bool image_needs_firmware(const char *path)
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     bool needs = fd < 0 || needs_firmware(fd);
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return needs;
 }
 

@@ -8,6 +8,7 @@
 #include <xen/io/xenbus.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/xenstore_list.h"
 
 typedef int visit(void *arg, const struct disk_backend *b);
@@ -19,11 +20,9 @@ bool backends_is_alias(const char *entry)
 
 bool backends_text(struct xs_handle *xs, const char *folder, const char *key, char *out, size_t cap)
 {
-    char path[BACKEND_PATH * 2];
     unsigned len = 0;
 
-    snprintf(path, sizeof path, "%s/%s", folder, key);
-    char *value = xs_read(xs, XBT_NULL, path, &len);
+    char *value = xs_read(xs, XBT_NULL, PATH_OF("%s/%s", folder, key), &len);
     bool fits = value && (size_t)snprintf(out, cap, "%s", value) < cap;
     free(value);
     return fits;
@@ -76,14 +75,12 @@ static int each_of_guest(struct xs_handle *xs, bool qemu, uint32_t domid, visit 
 
 static int each_of_kind(struct xs_handle *xs, bool qemu, uint32_t domid, visit *each, void *arg)
 {
-    char folder[BACKEND_PATH / 2];
     unsigned n = 0;
 
     if (domid)
         return each_of_guest(xs, qemu, domid, each, arg);
 
-    snprintf(folder, sizeof folder, BACKENDS "/%s", kind_name(qemu));
-    char **guests = xenstore_list(xs, folder, &n);
+    char **guests = xenstore_list(xs, PATH_OF(BACKENDS "/%s", kind_name(qemu)), &n);
     int err = guests || errno == ENOENT ? 0 : VI_EIO;
 
     for (unsigned i = 0; guests && i < n && !err; i++)

@@ -6,7 +6,6 @@
 #include <linux/dm-ioctl.h>
 #include <sched.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -17,8 +16,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "peer/base/clock.h"
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "xen/disks/internal.h"
 
 #define MAPPER         "/dev/mapper/"
@@ -156,17 +157,14 @@ int dm_create(const char *name, char *why, size_t cap)
 
 int dm_remove(const char *name, char *why, size_t cap)
 {
-    const struct timespec pause = {.tv_nsec = CLOSE_PAUSE_MS * 1000000L};
-    char path[DISK_PATH];
     int err = plain(DM_DEV_REMOVE, name, 0, why, cap);
     /* udev opens a device for a moment after somebody has closed it */
     for (int i = 0; err == VI_ESTATE && i < CLOSE_TRIES; i++) {
-        nanosleep(&pause, NULL);
+        usleep(CLOSE_PAUSE_MS * VI_MSEC);
         err = plain(DM_DEV_REMOVE, name, 0, why, cap);
     }
-    snprintf(path, sizeof path, MAPPER "%s", name);
     if (!err)
-        unlink(path);
+        unlink(PATH_OF(MAPPER "%s", name));
     return err;
 }
 
@@ -281,14 +279,11 @@ int dm_message(const char *name, char *answer, size_t size, const char *format, 
         struct request r;
         char bytes[sizeof(struct dm_ioctl) + DM_ANSWER];
     } all;
-    va_list args;
 
     if (!begin(&all.r, name))
         return VI_EINVAL;
     all.r.head.data_size = sizeof all;
-    va_start(args, format);
-    vsnprintf(all.r.data + text_at, sizeof all.r.data - text_at, format, args);
-    va_end(args);
+    VI_FORMAT_ARGUMENTS(all.r.data + text_at, sizeof all.r.data - text_at, format);
 
     int err = control(DM_TARGET_MSG, &all.r, NULL, 0);
     if (err || !size)
@@ -303,13 +298,13 @@ int dm_message(const char *name, char *answer, size_t size, const char *format, 
 /* Linux's Documentation/block/stat.rst has the fields. */
 bool dm_writes_of(const char *name, struct dm_writes *w)
 {
-    char path[64], line[DM_TEXT];
+    char line[DM_TEXT];
     struct dm_info info;
 
     if (dm_info(name, &info, NULL, 0))
         return false;
-    snprintf(path, sizeof path, "/sys/block/dm-%u/stat", minor(info.number));
-    return file_read_line(path, line, sizeof line) &&
+    return file_read_line(PATH_OF("/sys/block/dm-%u/stat", minor(info.number)), line,
+                          sizeof line) &&
            sscanf(line, "%*s %*s %*s %*s %" SCNu64 " %*s %" SCNu64 " %" SCNu64, &w->requests,
                   &w->sectors, &w->ms) == 3;
 }

@@ -56,12 +56,11 @@ struct foreign *foreign_new(void)
 /* A child of this process may keep the lock for a moment. */
 static void unlock(int fd)
 {
-    char link[32], device[DISK_PATH] = "";
+    char device[DISK_PATH] = "";
 
     if (fd < 0)
         return;
-    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    (void)!readlink(link, device, sizeof device - 1);
+    (void)!readlink(PATH_OF_FD(fd), device, sizeof device - 1);
     close(fd);
     for (int i = 0; i < UNLOCK_LOOKS && disk_is_claimed(device); i++)
         usleep(LOOK_US);
@@ -311,13 +310,11 @@ void foreign_track_writers(struct foreign *f, const struct vi_id *id, const char
 bool foreign_wrote_beside(struct foreign *f, const struct vi_id *id, pid_t thread)
 {
     struct fanotify_event_metadata e;
-    char task[48];
 
     enter(f);
     struct watched *w = *place_of(f, id);
     while (w && w->writers >= 0 && file_read_all(w->writers, &e, sizeof e)) {
-        snprintf(task, sizeof task, "/proc/%d/task/%d", e.pid, thread);
-        w->noted |= e.pid != getpid() && access(task, F_OK);
+        w->noted |= e.pid != getpid() && access(PATH_OF("/proc/%d/task/%d", e.pid, thread), F_OK);
         file_close(e.fd);
     }
     bool wrote = w && (w->noted || (w->writers < 0 && w->closed));

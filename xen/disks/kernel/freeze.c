@@ -128,8 +128,7 @@ void freeze_end(struct freeze *f)
     resume_from(f, f->thawed);
 
     kill(f->watchdog, SIGKILL);
-    while (waitpid(f->watchdog, NULL, __WALL) < 0 && errno == EINTR)
-        ;
+    (void)TEMP_FAILURE_RETRY(waitpid(f->watchdog, NULL, __WALL));
     close(f->socket);
     f->watchdog = 0;
 }

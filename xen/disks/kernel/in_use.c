@@ -1,9 +1,7 @@
 /* Finds out whether anything on this host uses a volume or file. See internal.h. */
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 #include "xen/disks/internal.h"
 
 #define LOOKS   4
@@ -22,41 +21,34 @@ static bool a_guest_has(const struct stat *st)
 {
     unsigned major_is, minor_is;
     char text[32];
-    glob_t g;
-    bool has = false;
-    if (!S_ISBLK(st->st_mode) ||
-        glob("/sys/bus/xen-backend/devices/vbd-*/physical_device", 0, NULL, &g))
+    if (!S_ISBLK(st->st_mode))
         return false;
-    for (size_t i = 0; i < g.gl_pathc && !has; i++)
-        has = file_read_line(g.gl_pathv[i], text, sizeof text) &&
-              sscanf(text, "%x:%x", &major_is, &minor_is) == 2 &&
-              makedev(major_is, minor_is) == st->st_rdev;
-    globfree(&g);
-    return has;
+
+    EACH_MATCH (m, "/sys/bus/xen-backend/devices/vbd-*/physical_device")
+        if (file_read_line(m.path, text, sizeof text) &&
+            sscanf(text, "%x:%x", &major_is, &minor_is) == 2 &&
+            makedev(major_is, minor_is) == st->st_rdev)
+            return true;
+    return false;
 }
 
 static bool is_read_only(const char *backing_file)
 {
-    char path[PATH_MAX];
-
-    snprintf(path, sizeof path, "%.*s/ro",
-             (int)(strlen(backing_file) - strlen("/loop/backing_file")), backing_file);
-    return file_has(path, "1");
+    return file_has(PATH_OF("%.*s/ro", (int)(strlen(backing_file) - strlen("/loop/backing_file")),
+                            backing_file),
+                    "1");
 }
 
 static bool a_loop_has(const struct stat *st, enum disk_whose whose)
 {
     char text[PATH_MAX];
     struct stat back;
-    glob_t g;
-    bool has = false;
-    if (glob("/sys/block/loop*/loop/backing_file", 0, NULL, &g))
-        return false;
-    for (size_t i = 0; i < g.gl_pathc && !has; i++)
-        has = file_read_line(g.gl_pathv[i], text, sizeof text) && stat(text, &back) == 0 &&
-              disk_is_same(st, &back) && !(whose == USE_BY_WRITERS && is_read_only(g.gl_pathv[i]));
-    globfree(&g);
-    return has;
+
+    EACH_MATCH (m, "/sys/block/loop*/loop/backing_file")
+        if (file_read_line(m.path, text, sizeof text) && stat(text, &back) == 0 &&
+            disk_is_same(st, &back) && !(whose == USE_BY_WRITERS && is_read_only(m.path)))
+            return true;
+    return false;
 }
 
 bool disk_has_writable_loop(const char *path)
@@ -68,20 +60,15 @@ bool disk_has_writable_loop(const char *path)
 /* Finds QEMU's back ends and any other program. */
 static bool a_process_has(const struct stat *st, enum disk_whose whose)
 {
-    char path[64];
-    struct dirent *e;
-    bool has = false;
-    DIR *d = opendir("/proc");
-    while (d && !has && (e = readdir(d))) {
-        if (!isdigit((unsigned char)e->d_name[0]) || strlen(e->d_name) > 16 ||
-            (whose != USE_BY_ANYBODY && atoi(e->d_name) == getpid()))
-            continue;
-        snprintf(path, sizeof path, "/proc/%.16s/fd", e->d_name);
-        has = disk_is_in_folder(path, st, whose == USE_BY_WRITERS);
+    EACH_NAME (p, "/proc") {
+        bool counts = isdigit((unsigned char)p.name[0]) &&
+                      (whose == USE_BY_ANYBODY || atoi(p.name) != getpid());
+
+        if (counts &&
+            disk_is_in_folder(PATH_OF("/proc/%s/fd", p.name), st, whose == USE_BY_WRITERS))
+            return true;
     }
-    if (d)
-        closedir(d);
-    return has;
+    return false;
 }
 
 bool disk_has_other_writer(const char *path)

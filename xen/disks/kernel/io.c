@@ -1,5 +1,4 @@
 /* Asks block devices and files about themselves. */
-#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/fs.h>
@@ -12,6 +11,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 #include "xen/disks/internal.h"
 
 /* A cache may still have what its disk has failed to store. A file is read directly only in whole
@@ -93,10 +93,8 @@ bool disk_is_same(const struct stat *a, const struct stat *b)
 
 bool disk_attribute(dev_t device, const char *key, char *out, size_t cap)
 {
-    char path[DISK_PATH];
-
-    snprintf(path, sizeof path, "/sys/dev/block/%u:%u/%s", major(device), minor(device), key);
-    return file_read_line(path, out, cap);
+    return file_read_line(PATH_OF("/sys/dev/block/%u:%u/%s", major(device), minor(device), key),
+                          out, cap);
 }
 
 /* Linux's Documentation/block/stat.rst has the fields. */
@@ -128,15 +126,12 @@ static bool leads_to(int folder, const char *name, const struct stat *st)
 
 bool disk_is_in_folder(const char *folder, const struct stat *st, bool writable)
 {
-    struct dirent *e;
     struct stat link;
-    bool has = false;
-    DIR *d = opendir(folder);
-    while (d && !has && (e = readdir(d)))
-        has = e->d_name[0] != '.' && leads_to(dirfd(d), e->d_name, st) &&
-              (!writable || (!fstatat(dirfd(d), e->d_name, &link, AT_SYMLINK_NOFOLLOW) &&
-                             link.st_mode & S_IWUSR));
-    if (d)
-        closedir(d);
-    return has;
+
+    EACH_NAME (f, folder)
+        if (leads_to(dirfd(f.dir), f.name, st) &&
+            (!writable || (!fstatat(dirfd(f.dir), f.name, &link, AT_SYMLINK_NOFOLLOW) &&
+                           link.st_mode & S_IWUSR)))
+            return true;
+    return false;
 }

@@ -86,71 +86,40 @@ int loop_open_held(const char *file, unsigned sector_size, int *held, char path[
     return err;
 }
 
-static void limit_path(const char *loop, const char *name, char out[128])
-{
-    snprintf(out, 128, "/sys/block/%.32s/queue/%s", loop + strlen("/dev/"), name);
-}
+#define LIMIT_PATH(loop, name) PATH_OF("/sys/block/%.32s/queue/%s", (loop) + strlen("/dev/"), name)
 
 /* Sets how much a loop device may discard at once; `most` is in bytes. Blocks that a guest discards
  * would be cut out of the file, and their room might be gone when the guest writes there again. So
  * our loop devices discard nothing. When we close one, it gets its own limit back, because the next
  * file with this number may be somebody else's. */
-static int set_discards(const char *loop, unsigned long long most)
+static bool set_discards(const char *loop, uint64_t most)
 {
-    char path[128];
-    FILE *f;
-    int err;
-    limit_path(loop, "discard_max_bytes", path);
-    f = fopen(path, "we");
-    err = f && fprintf(f, "%llu", most) > 0 ? 0 : VI_EIO;
-    if (f && fclose(f))
-        err = VI_EIO;
-    return err;
-}
+    char text[24];
 
-/* 0 if it isn't known. */
-static unsigned long long limit_of(const char *loop, const char *name)
-{
-    char path[128], text[24] = "";
-    FILE *f;
-    limit_path(loop, name, path);
-    f = fopen(path, "re");
-    if (f && !fgets(text, sizeof text, f))
-        text[0] = '\0';
-    if (f)
-        fclose(f);
-    return strtoull(text, NULL, 10);
+    snprintf(text, sizeof text, "%" PRIu64, most);
+    return file_write_text(LIMIT_PATH(loop, "discard_max_bytes"), text);
 }
 
 /* The kernel takes only a multiple of the granularity, which its own limit need not be. */
 static void give_discards_back(const char *loop)
 {
-    unsigned long long most = limit_of(loop, "discard_max_hw_bytes"),
-                       step = limit_of(loop, "discard_granularity");
+    uint64_t most = file_read_number(LIMIT_PATH(loop, "discard_max_hw_bytes"));
+    uint64_t step = file_read_number(LIMIT_PATH(loop, "discard_granularity"));
+
     if (step)
         (void)set_discards(loop, most - most % step);
 }
 
 /* The note of a loss has the number of flushes until then. It is in memory, like the loss. */
-static void note_path(const char *loop, char out[128])
-{
-    snprintf(out, 128, "/run/violin-%.32s.lost", loop + strlen("/dev/"));
-}
-
-static void forget_loss(const char *loop)
-{
-    char path[128];
-    note_path(loop, path);
-    unlink(path);
-}
+#define NOTE_PATH(loop) PATH_OF("/run/violin-%.32s.lost", (loop) + strlen("/dev/"))
 
 int disk_loop_open(const char *file, unsigned sector_size, char path[DISK_PATH], char *why,
                    size_t cap)
 {
     int err = loop_open_held(file, sector_size, NULL, path, why, cap);
     if (!err)
-        forget_loss(path);
-    if (!err && set_discards(path, 0))
+        unlink(NOTE_PATH(path));
+    if (!err && !set_discards(path, 0))
         vi_log(VI_LOG_WARN, "disk",
                "%s on %s: discards can't be turned off, so the disk may lose allocated room", path,
                file);
@@ -163,7 +132,7 @@ int disk_loop_close(const char *path)
     if (fd < 0)
         return VI_ENOTFOUND;
     give_discards_back(path);
-    forget_loss(path);
+    unlink(NOTE_PATH(path));
     err = ioctl(fd, LOOP_CLR_FD, 0) ? VI_EIO : 0;
     close(fd);
     return err;
@@ -207,18 +176,13 @@ void loop_follow_file(const char *loop)
 /* 0 if it isn't known. */
 static uint64_t flushes_of(const char *loop)
 {
-    char path[128];
-    uint64_t n = 0;
-    unsigned got = 0;
-    FILE *f;
-    snprintf(path, sizeof path, "/sys/block/%.32s/stat", loop + strlen("/dev/"));
-    f = fopen(path, "re");
-    if (!f)
-        return 0;
-    while (got <= STAT_BEFORE_FLUSHES && fscanf(f, "%" SCNu64, &n) == 1)
-        got++;
-    fclose(f);
-    return got > STAT_BEFORE_FLUSHES ? n : 0;
+    char counts[512], *at = counts;
+
+    (void)file_read_text(PATH_OF("/sys/block/%.32s/stat", loop + strlen("/dev/")), counts,
+                         sizeof counts);
+    for (unsigned i = 0; i < STAT_BEFORE_FLUSHES; i++)
+        (void)strtoull(at, &at, 10);
+    return strtoull(at, NULL, 10);
 }
 
 /* Linux reports an error of write-back once to each open file (Documentation/core-api/errseq.rst).
@@ -230,29 +194,22 @@ bool loop_file_lost_writes(int fd)
 
 void loop_note_loss(const char *loop)
 {
-    char path[128];
-    FILE *f;
-    bool well;
-    note_path(loop, path);
-    f = fopen(path, "we");
-    well = f && fprintf(f, "%" PRIu64 "\n", flushes_of(loop)) > 0;
-    if ((f && fclose(f)) || !well)
+    const char *path = NOTE_PATH(loop);
+    char text[24];
+
+    snprintf(text, sizeof text, "%" PRIu64 "\n", flushes_of(loop));
+    if (file_replace(path, text, strlen(text), FILE_PUBLIC))
         vi_log(VI_LOG_ERROR, "disk", "%s has lost writes, which can't be noted in %s", loop, path);
 }
 
 bool loop_has_untold_loss(const char *loop)
 {
-    char path[128];
-    uint64_t flushes = 0;
-    bool untold;
-    FILE *f;
-    note_path(loop, path);
-    f = fopen(path, "re");
-    if (!f)
+    const char *path = NOTE_PATH(loop);
+    if (access(path, F_OK))
         return false;
-    untold = fscanf(f, "%" SCNu64, &flushes) == 1 && flushes == flushes_of(loop);
-    fclose(f);
+
+    bool untold = file_read_number(path) == flushes_of(loop);
     if (!untold)
-        forget_loss(loop);
+        unlink(path);
     return untold;
 }

@@ -45,21 +45,14 @@ static void *run(void *arg)
 
 static bool in_use(int number)
 {
-    char path[64];
-    snprintf(path, sizeof path, "/sys/block/nbd%d/pid", number);
-    return access(path, F_OK) == 0;
+    return access(PATH_OF("/sys/block/nbd%d/pid", number), F_OK) == 0;
 }
 
 /* Linux's Documentation/ABI/stable/sysfs-block has the settings. */
 static bool set_queue(const char *device, const char *setting, const char *text)
 {
-    char path[64];
-
-    snprintf(path, sizeof path, "/sys/block/%.16s/queue/%.16s", device + strlen("/dev/"), setting);
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    bool well = fd >= 0 && file_write_all(fd, text, strlen(text));
-    file_close(fd);
-    return well;
+    return file_write_text(
+        PATH_OF("/sys/block/%.16s/queue/%.16s", device + strlen("/dev/"), setting), text);
 }
 
 /* Newer kernels keep this for the device's next user, and an agent may have died meanwhile. */

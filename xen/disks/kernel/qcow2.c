@@ -1,7 +1,6 @@
 /* A qcow2 file, or a volume that writes through, as a block device, served by qemu-nbd. That
  * process outlives the agent, as the guest does. See internal.h. */
 #include <fcntl.h>
-#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/tool.h"
 
@@ -20,19 +20,15 @@
 
 pid_t qcow2_server(const char *device)
 {
-    char path[64], text[16];
-
-    snprintf(path, sizeof path, "/sys/block/%.16s/pid", device + strlen("/dev/"));
-    return file_read_line(path, text, sizeof text) ? atoi(text) : 0;
+    return (pid_t)file_read_number(PATH_OF("/sys/block/%.16s/pid", device + strlen("/dev/")));
 }
 
 bool qcow2_lies_on(const char *device, const char *file)
 {
-    char folder[32];
     struct stat st;
 
-    snprintf(folder, sizeof folder, "/proc/%d/fd", qcow2_server(device));
-    return stat(file, &st) == 0 && disk_is_in_folder(folder, &st, false);
+    return stat(file, &st) == 0 &&
+           disk_is_in_folder(PATH_OF("/proc/%d/fd", qcow2_server(device)), &st, false);
 }
 
 struct opening {
@@ -99,10 +95,9 @@ int qcow2_flush(const char *device)
 /* Is it a server of Violin's that no disk's device lies on? */
 static bool is_abandoned(const char *device, pid_t server)
 {
-    char path[32], words[256] = "";
+    char words[256] = "";
 
-    snprintf(path, sizeof path, "/proc/%d/cmdline", server);
-    (void)file_read_text(path, words, sizeof words);
+    (void)file_read_text(PATH_OF("/proc/%d/cmdline", server), words, sizeof words);
     return memmem(words, sizeof words, DESCRIPTION, sizeof DESCRIPTION) && !disk_is_claimed(device);
 }
 
@@ -126,17 +121,10 @@ int qcow2_close(const char *device, const char *file)
 
 void through_close_abandoned(const char *volume)
 {
-    char device[DISK_PATH];
-    unsigned number;
-    glob_t served;
+    EACH_MATCH (m, "/sys/block/nbd*/pid") {
+        const char *device = PATH_OF("/dev/nbd%d", atoi(m.path + strlen("/sys/block/nbd")));
 
-    if (glob("/sys/block/nbd*/pid", 0, NULL, &served))
-        return;
-    for (char **path = served.gl_pathv; *path && sscanf(*path, "/sys/block/nbd%u", &number) == 1;
-         path++) {
-        snprintf(device, sizeof device, "/dev/nbd%u", number);
         if (qcow2_lies_on(device, volume) && is_abandoned(device, qcow2_server(device)))
             (void)qcow2_close(device, volume);
     }
-    globfree(&served);
 }

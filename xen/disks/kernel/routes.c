@@ -10,6 +10,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/kernel/gate.h"
 #include "xen/disks/kernel/snapshot.h"
 
@@ -275,7 +276,7 @@ static int layout_of(const char *name, enum layout *layout, dev_t *first, char *
 
 int disk_below(const char *name, char path[DISK_PATH], char *why, size_t cap)
 {
-    char link[64], to[DISK_PATH];
+    char to[DISK_PATH];
     enum layout layout;
     const char *last;
     dev_t below;
@@ -286,8 +287,7 @@ int disk_below(const char *name, char path[DISK_PATH], char *why, size_t cap)
     if (err)
         return err;
 
-    snprintf(link, sizeof link, "/sys/dev/block/%u:%u", major(below), minor(below));
-    n = readlink(link, to, sizeof to - 1);
+    n = readlink(PATH_OF("/sys/dev/block/%u:%u", major(below), minor(below)), to, sizeof to - 1);
     if (n <= 0)
         return VI_EIO;
     to[n] = '\0';

@@ -196,8 +196,7 @@ static int suspend_all(struct snapshot *const *all, unsigned n, pthread_mutex_t 
     clock_gettime(CLOCK_REALTIME, &until);
     until.tv_sec += TABLES_WAIT;
     if (!err && pthread_mutex_timedlock(tables, &until)) {
-        snprintf(why, cap, "this host is busy with other disks: try again");
-        err = VI_EAGAIN;
+        err = vi_fail(VI_EAGAIN, why, cap, "this host is busy with other disks: try again");
     }
     if (err)
         resume_all(all, n);
@@ -219,8 +218,7 @@ int snapshots_take(struct snapshot *const *all, unsigned n, pthread_mutex_t *tab
         struct dm_info info;
         err = dm_info(all[i]->device, &info, why, cap);
         if (!err && (!info.suspended || !has_table(all[i], all[i]->table))) {
-            snprintf(why, cap, "a disk's device was changed just now: try again");
-            err = VI_ESTATE;
+            err = vi_fail(VI_ESTATE, why, cap, "a disk's device was changed just now: try again");
         }
     }
     for (unsigned i = 0; i < n && !err; i++)

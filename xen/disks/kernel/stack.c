@@ -1,12 +1,13 @@
 /* See stack.h. A device has what its own driver adds, and what all devices below it have. */
 #include "xen/disks/kernel/stack.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/sysmacros.h>
 
+#include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/pool.h"
 
@@ -48,22 +49,12 @@ static unsigned follow(dev_t device, const char *key, unsigned depth)
 
 static unsigned of_members(dev_t device, unsigned depth)
 {
-    char path[64];
     unsigned common = DISK_PROPERTIES, n = 0;
 
-    snprintf(path, sizeof path, "/sys/dev/block/%u:%u/slaves", major(device), minor(device));
-    DIR *members = opendir(path);
-    if (!members)
-        return 0;
-
-    for (const struct dirent *e; common && (e = readdir(members));) {
-        if (e->d_name[0] == '.')
-            continue;
-        snprintf(path, sizeof path, "slaves/%.32s/dev", e->d_name);
-        common &= follow(device, path, depth);
+    EACH_NAME (member, PATH_OF("/sys/dev/block/%u:%u/slaves", major(device), minor(device))) {
+        common &= common ? follow(device, PATH_OF("slaves/%.32s/dev", member.name), depth) : 0;
         n++;
     }
-    closedir(members);
     return n ? common : 0;
 }
 

@@ -5,7 +5,6 @@
 #include "xen/disks/kernel/stalled.h"
 
 #include <errno.h>
-#include <glob.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/system/folder.h"
 
 #define NOTES         "/run/violin-command."
 #define GRACE         (10 * VI_SEC)
@@ -58,10 +58,8 @@ void stalled_describe(const struct awaited *command, char *out, size_t cap)
 bool stalled_may_concern(const struct awaited *command, const char *place)
 {
     const struct name group = group_of(command->subject);
-    char folder[sizeof group.text + 2];
 
-    snprintf(folder, sizeof folder, "/%s/", group.text);
-    return strstr(place, folder) || !strcmp(group_of(place).text, group.text);
+    return strstr(place, PATH_OF("/%s/", group.text)) || !strcmp(group_of(place).text, group.text);
 }
 
 /* ---- notes */
@@ -77,10 +75,11 @@ static struct name note_of(pid_t pid)
 /* In ticks since the boot. 0: it has ended. */
 static unsigned long long start_of(pid_t pid)
 {
-    char path[32], line[1024];
+    char line[1024];
 
-    snprintf(path, sizeof path, "/proc/%d/stat", pid);
-    const char *at = file_read_line(path, line, sizeof line) ? strrchr(line, ')') : NULL;
+    const char *at = file_read_line(PATH_OF("/proc/%d/stat", pid), line, sizeof line)
+                         ? strrchr(line, ')')
+                         : NULL;
     if (!at || !strncmp(at, ") Z", strlen(") Z")))
         return 0;
 
@@ -153,12 +152,9 @@ static void inherit_one(const char *note, vi_time until)
 static void inherit(void)
 {
     vi_time until = vi_clock_boottime() + INHERIT_GRACE;
-    glob_t notes = {0};
 
-    if (!glob(NOTES "*", GLOB_NOSORT, NULL, &notes))
-        for (size_t i = 0; i < notes.gl_pathc; i++)
-            inherit_one(notes.gl_pathv[i], until);
-    globfree(&notes);
+    EACH_MATCH (note, NOTES "*")
+        inherit_one(note.path, until);
 }
 
 static bool still_runs(const struct command *c)

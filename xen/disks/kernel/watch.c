@@ -177,7 +177,7 @@ static bool attach(struct watch *w, const struct fields *f, uint32_t disk, uint6
 /* The tracepoint names a partition's whole disk. */
 static bool find_disk(struct watch *w, const char *device, uint32_t *disk)
 {
-    char path[80], text[32];
+    char text[32];
     unsigned major_is, minor_is;
     struct stat st;
 
@@ -186,11 +186,11 @@ static bool find_disk(struct watch *w, const char *device, uint32_t *disk)
     major_is = major(st.st_rdev);
     minor_is = minor(st.st_rdev);
 
-    snprintf(path, sizeof path, "/sys/dev/block/%u:%u/start", major_is, minor_is);
-    if (file_read_line(path, text, sizeof text)) {
+    if (file_read_line(PATH_OF("/sys/dev/block/%u:%u/start", major_is, minor_is), text,
+                       sizeof text)) {
         w->start = strtoull(text, NULL, 10);
-        snprintf(path, sizeof path, "/sys/dev/block/%u:%u/../dev", major_is, minor_is);
-        if (!file_read_line(path, text, sizeof text) ||
+        if (!file_read_line(PATH_OF("/sys/dev/block/%u:%u/../dev", major_is, minor_is), text,
+                            sizeof text) ||
             sscanf(text, "%u:%u", &major_is, &minor_is) != 2)
             return false;
     }

@@ -25,12 +25,10 @@ static bool is_violins_in_use(const char *name)
 
 static void find_writers(struct freeze *f, dev_t pool)
 {
-    char pattern[DISK_PATH];
     glob_t names = {0};
 
-    snprintf(pattern, sizeof pattern, "/sys/dev/block/%u:%u/holders/*/dm/name", major(pool),
-             minor(pool));
-    if (!glob(pattern, GLOB_NOSORT, NULL, &names))
+    if (!glob(PATH_OF("/sys/dev/block/%u:%u/holders/*/dm/name", major(pool), minor(pool)),
+              GLOB_NOSORT, NULL, &names))
         f->volumes = calloc(names.gl_pathc, sizeof *f->volumes);
 
     for (size_t i = 0; f->volumes && i < names.gl_pathc; i++)

@@ -1,8 +1,6 @@
 /* See lvm.h. */
 #include "xen/disks/pool/lvm.h"
 
-#include <dirent.h>
-#include <glob.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +10,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
+#include "peer/base/system/folder.h"
 #include "xen/disks/internal.h"
 
 #define SETTINGS_TEXT (64 << 10)
@@ -64,10 +63,7 @@ struct lvm_settings lvm_settings(bool anew)
 
 static bool dm_attribute(const char *device, const char *key, char out[DM_TEXT])
 {
-    char path[SYS_PATH];
-
-    snprintf(path, sizeof path, "/sys/block/%s/dm/%s", device, key);
-    return file_read_line(path, out, DM_TEXT) && out[0];
+    return file_read_line(PATH_OF("/sys/block/%s/dm/%s", device, key), out, DM_TEXT) && out[0];
 }
 
 /* A drive of LUKS or multipath may have such a name, too, but it has a UUID. See dm_mark(). */
@@ -83,44 +79,30 @@ static bool is_violins(const char *device)
 
 static void add_with_members(FILE *pattern, const char *device)
 {
-    char path[SYS_PATH];
-
     fprintf(pattern, "|%s", device);
-    snprintf(path, sizeof path, "/sys/block/%s/slaves", device);
-    DIR *members = opendir(path);
-    if (!members)
-        return;
-
-    for (const struct dirent *e; (e = readdir(members));)
-        if (e->d_name[0] != '.' && !is_violins(e->d_name))
-            fprintf(pattern, "|%s", e->d_name);
-    closedir(members);
+    EACH_NAME (member, PATH_OF("/sys/block/%s/slaves", device))
+        if (!is_violins(member.name))
+            fprintf(pattern, "|%s", member.name);
 }
 
 static void add_violins(FILE *pattern)
 {
-    DIR *all = opendir("/sys/block");
-
-    if (!all)
-        return;
-    for (const struct dirent *e; (e = readdir(all));)
-        if (is_violins(e->d_name))
-            add_with_members(pattern, e->d_name);
-    closedir(all);
+    EACH_NAME (device, "/sys/block")
+        if (is_violins(device.name))
+            add_with_members(pattern, device.name);
 }
 
 /* Linux's drivers/block/xen-blkback/xenbus.c shows the number in hexadecimal. */
 static void add_backend(FILE *pattern, const char *number_file)
 {
-    char number[32], path[SYS_PATH];
+    char number[32];
     unsigned major_is, minor_is;
 
     if (!file_read_line(number_file, number, sizeof number) ||
         sscanf(number, "%x:%x", &major_is, &minor_is) != 2)
         return;
 
-    snprintf(path, sizeof path, "/sys/dev/block/%u:%u", major_is, minor_is);
-    char *device = realpath(path, NULL);
+    char *device = realpath(PATH_OF("/sys/dev/block/%u:%u", major_is, minor_is), NULL);
     if (device && !is_violins(basename(device)))
         fprintf(pattern, "|%s", basename(device));
     free(device);
@@ -128,12 +110,8 @@ static void add_backend(FILE *pattern, const char *number_file)
 
 static void add_directly_used(FILE *pattern)
 {
-    glob_t files = {0};
-
-    if (!glob("/sys/bus/xen-backend/devices/vbd-*/physical_device", GLOB_NOSORT, NULL, &files))
-        for (size_t i = 0; i < files.gl_pathc; i++)
-            add_backend(pattern, files.gl_pathv[i]);
-    globfree(&files);
+    EACH_MATCH (m, "/sys/bus/xen-backend/devices/vbd-*/physical_device")
+        add_backend(pattern, m.path);
 }
 
 /* A filter that only rejects hides a device by any one of its names. Copies that no guest has, and

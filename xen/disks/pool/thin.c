@@ -3,7 +3,6 @@
 
 #include <ctype.h>
 #include <fnmatch.h>
-#include <glob.h>
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -12,6 +11,7 @@
 #include <sys/param.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/system/folder.h"
 #include "peer/base/text.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/stalled.h"
@@ -69,17 +69,16 @@ static bool find_device(struct pool *kernel, const char *pool)
 /* Looks for a pool of the same name in another group that has volumes of Violin's. */
 static void find_renamed(const struct thin_pool *p, char out[POOL_NAME])
 {
-    glob_t volumes = {0};
     struct pool kernel;
 
-    (void)glob(OUR_FORM, GLOB_NOSORT, NULL, &volumes);
-    for (size_t i = 0; i < volumes.gl_pathc && !out[0]; i++) {
-        snprintf(out, POOL_NAME, "%.*s/%.*s", POOL_NAME_PART, split(volumes.gl_pathv[i]).group,
+    EACH_MATCH (volume, OUR_FORM) {
+        if (out[0])
+            return;
+        snprintf(out, POOL_NAME, "%.*s/%.*s", POOL_NAME_PART, split(volume.path).group,
                  POOL_NAME_PART, split(p->setting.name).volume);
         if (!find_device(&kernel, out))
             out[0] = '\0';
     }
-    globfree(&volumes);
 }
 
 static void note_complaint(struct thin_pool *p, const char *text)
@@ -225,15 +224,12 @@ void thin_new_catalog_path(const struct thin_pool *p, char out[DISK_PATH])
 bool thin_find_catalog(const struct thin_pool *p, char out[DISK_PATH])
 {
     char pattern[DISK_PATH];
-    glob_t found = {0};
 
     out[0] = '\0';
     thin_path_in_group(p, CATALOG "????????.disk", pattern);
-    (void)glob(pattern, 0, NULL, &found);
-    for (size_t i = 0; i < found.gl_pathc && !out[0]; i++)
-        if (thin_sectors(p, found.gl_pathv[i]))
-            snprintf(out, DISK_PATH, "%s", found.gl_pathv[i]);
-    globfree(&found);
+    EACH_MATCH (m, pattern)
+        if (!out[0] && thin_sectors(p, m.path))
+            snprintf(out, DISK_PATH, "%s", m.path);
     return out[0];
 }
 

@@ -71,14 +71,13 @@ unsigned home_properties(const char *path)
 
 static bool home_of_device(struct disk_home *h, const char *path, dev_t device)
 {
-    char uuid[DISK_PATH], name[DISK_PATH], mapped[DISK_PATH * 2];
+    char uuid[DISK_PATH], name[DISK_PATH];
     dev_t pool;
 
     if (disk_attribute(device, "dm/uuid", uuid, sizeof uuid) &&
         !strncmp(uuid, "LVM-", strlen("LVM-")) &&
         disk_attribute(device, "dm/name", name, sizeof name)) {
-        snprintf(mapped, sizeof mapped, "/dev/mapper/%s", name);
-        if (home_of_spelling(h, mapped, false) && h->kind == HOME_LVM) {
+        if (home_of_spelling(h, PATH_OF("/dev/mapper/%s", name), false) && h->kind == HOME_LVM) {
             h->kind = pool_id_of(device, &pool) ? HOME_THIN : HOME_LVM;
             return true;
         }
@@ -274,12 +273,12 @@ static int try_other_groups(struct disk_home *h, const struct disk_home *wish,
                             int best)
 {
     for (unsigned i = 0; i < entries->n && best != (int)need->demand.has; i++) {
-        char path[HOME_ENTRY + DISK_PATH];
         struct disk_home other = {0};
 
-        snprintf(path, sizeof path, "%.*s/%s", length_within(entries->at[i], entries->at[i]),
-                 entries->at[i], home_leaf(wish->path));
-        if (!home_of_spelling(&other, path, false) ||
+        if (!home_of_spelling(&other,
+                              PATH_OF("%.*s/%s", length_within(entries->at[i], entries->at[i]),
+                                      entries->at[i], home_leaf(wish->path)),
+                              false) ||
             (other.kind != HOME_LVM && other.kind != HOME_ZVOL) || !strcmp(other.path, wish->path))
             continue;
 
@@ -313,9 +312,8 @@ int home_choose(struct disk_home *h, const struct disk_home *wish, const struct 
         snprintf(why, cap, "there is no room for its %" PRIu64 " MiB in %s",
                  need->sectors / SECTORS_MIB, entry);
     } else if (home_exists(h->kind, h->path)) {
-        snprintf(why, cap, "%s exists there: rename it, or use disk-shared if it is the same",
-                 h->path);
-        err = VI_EEXIST;
+        err = vi_fail(VI_EEXIST, why, cap,
+                      "%s exists there: rename it, or use disk-shared if it is the same", h->path);
     }
     return err;
 }

@@ -180,7 +180,7 @@ int lvm_extend(const struct disk_home *volume, const char *group, uint64_t secto
 {
     enum { FIXED = 5 };
     struct lvm_plan p = {.of_drives = needed_of_drives(volume)};
-    char size[32], text[DISK_PROPERTIES_TEXT];
+    char size[32];
     const char *words[FIXED + LVM_DRIVES_MAX + 1] = {"lvextend", "-q", "-L", size, volume->path};
     unsigned n = FIXED;
 
@@ -192,7 +192,7 @@ int lvm_extend(const struct disk_home *volume, const char *group, uint64_t secto
             words[n++] = p.drives[i].path;
     if (p.of_drives && n == FIXED)
         return vi_fail(VI_EFULL, why, cap, "%s has no free space that is %s, as %s is", group,
-                       disk_properties_text(p.of_drives, text), volume->path);
+                       PROPERTIES_TEXT_OF(p.of_drives), volume->path);
 
     snprintf(size, sizeof size, "%" PRIu64 "s", sectors);
     return lvm_run((struct lvm_command){.words = words, .group = group}, NULL, 0, why, cap);

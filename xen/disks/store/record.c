@@ -78,7 +78,7 @@ static bool sensible(const struct disk_record *r)
 
 int disk_record_encode(const struct disk_record *r, char *out, size_t cap)
 {
-    char id[VI_ID_TEXT], by[VI_ID_TEXT], more[DISK_PATH * 2] = "";
+    char more[DISK_PATH * 2] = "";
     int n;
     if (!sensible(r))
         return VI_EINVAL;
@@ -90,8 +90,8 @@ int disk_record_encode(const struct disk_record *r, char *out, size_t cap)
     n = snprintf(out, cap,
                  HEAD "\nid %s\nname %s\nkind %s\nsectors %" PRIu64 "\ngeneration %" PRIu64
                       "\nby %s\nbelow %s\n%s",
-                 vi_id_format(&r->id, id), r->name, kinds[r->kind], r->sectors, r->generation,
-                 vi_id_format(&r->by, by), r->below, more);
+                 ID_TEXT_OF(&r->id), r->name, kinds[r->kind], r->sectors, r->generation,
+                 ID_TEXT_OF(&r->by), r->below, more);
     return n < 0 || (size_t)n >= cap ? VI_EFULL : n;
 }
 

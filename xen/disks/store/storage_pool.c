@@ -5,14 +5,15 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/system/folder.h"
 #include "peer/base/text.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/stack.h"
@@ -120,25 +121,16 @@ static bool replace_link(const struct disk_store *s, const char *link, const cha
 
 static void follow(const struct disk_store *s, const char *link, const char *volume, void *arg)
 {
-    char pattern[2 * DISK_PATH];
-    glob_t found = {0};
-
     (void)arg;
     if (!access(volume, F_OK))
         return;
 
-    snprintf(pattern, sizeof pattern, "/dev/*/%s", home_leaf(volume));
-    (void)glob(pattern, 0, NULL, &found);
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        const char *now = found.gl_pathv[i];
-
-        if (strlen(now) < DISK_PATH && !access(now, F_OK) &&
-            store_identify_volume(s, now) == COPY_SAME && replace_link(s, link, now)) {
-            vi_log(VI_LOG_INFO, "disk", "%s is now called %s", volume, now);
-            break;
+    EACH_MATCH (now, PATH_OF("/dev/*/%s", home_leaf(volume)))
+        if (strlen(now.path) < DISK_PATH && !access(now.path, F_OK) &&
+            store_identify_volume(s, now.path) == COPY_SAME && replace_link(s, link, now.path)) {
+            vi_log(VI_LOG_INFO, "disk", "%s is now called %s", volume, now.path);
+            return;
         }
-    }
-    globfree(&found);
 }
 
 void pool_follow_renaming(const struct disk_store *s)

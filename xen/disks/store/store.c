@@ -195,10 +195,9 @@ bool store_read_record(const struct disk_store *s, const char *file, struct disk
 
 static void load(struct disk_store *s, const char *name)
 {
-    char id[VI_ID_TEXT];
     struct disk_record r;
-    if (!store_read_record(s, name, &r) ||
-        strncmp(name, vi_id_format(&r.id, id), VI_ID_TEXT - 1) != 0 || s->n >= DISKS_MAX) {
+    if (!store_read_record(s, name, &r) || strncmp(name, ID_TEXT_OF(&r.id), VI_ID_TEXT - 1) != 0 ||
+        s->n >= DISKS_MAX) {
         vi_log(VI_LOG_WARN, "disk", "%s/%s isn't a valid record of a disk; it is left alone",
                s->folder, name);
         return;

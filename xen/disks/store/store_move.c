@@ -30,7 +30,6 @@ int disk_store_begin_move(struct disk_store *s, struct pool_move *m, const struc
                           unsigned may_lose, char *why, size_t cap)
 {
     const struct disk_record *r = disk_store_find(s, id);
-    char text[DISK_PROPERTIES_TEXT];
 
     if (!r)
         return vi_fail(VI_ENOTFOUND, why, cap, "this host has no such disk");
@@ -45,7 +44,7 @@ int disk_store_begin_move(struct disk_store *s, struct pool_move *m, const struc
     if (lost)
         return vi_fail(VI_EREFUSED, why, cap,
                        "disk %s is %s, unlike `disk-pool`; `--force` accepts that", r->name,
-                       disk_properties_text(lost, text));
+                       PROPERTIES_TEXT_OF(lost));
 
     if (disk_snaps_named(s, id))
         return store_said(why, cap, VI_ESTATE, r,

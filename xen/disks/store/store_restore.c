@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/store/orphan.h"
@@ -31,12 +32,12 @@ static void name_with(struct disk_record *r, const char *name, const char *word)
 /* A raw file or a volume of that name. Thin volumes stay thin. */
 static bool home_in(struct disk_home *h, const char *place, const char *name)
 {
-    char path[PATH_MAX];
     bool thin = h->kind == HOME_THIN;
 
-    snprintf(path, sizeof path, "%.*s/%s%s", DISK_PATH, place, name,
-             strncmp(place, "/dev/", strlen("/dev/")) ? ".img" : "");
-    if (!home_of_spelling(h, path, false))
+    if (!home_of_spelling(h,
+                          PATH_OF("%.*s/%s%s", DISK_PATH, place, name,
+                                  strncmp(place, "/dev/", strlen("/dev/")) ? ".img" : ""),
+                          false))
         return false;
     if (thin && h->kind == HOME_LVM)
         h->kind = HOME_THIN;
@@ -166,7 +167,6 @@ int disk_store_draft(struct disk_store *s, const struct disk_set *set, unsigned 
                      size_t cap)
 {
     struct disk_demand had = {0};
-    char text[DISK_PROPERTIES_TEXT];
     int err = make_draft(s, set, i, entries, draft, why, cap);
 
     (void)disk_demand_read(set->disk[i].wish, &had);
@@ -183,7 +183,7 @@ int disk_store_draft(struct disk_store *s, const struct disk_set *set, unsigned 
     return vi_fail(VI_EREFUSED, why, cap,
                    "disk %s was %s, and wouldn't be here: %schoose its place with "
                    "`--storage`, such as %s",
-                   set->disk[i].name, disk_properties_text(lost, text),
+                   set->disk[i].name, PROPERTIES_TEXT_OF(lost),
                    largest_snapshot(s, &set->disk[i].id) ? "remove its snapshots, and " : "",
                    s->folder);
 }

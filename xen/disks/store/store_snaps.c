@@ -166,8 +166,7 @@ void snaps_read_file(struct disk_store *s, const struct vi_id *key, const char *
     else
         vi_log(VI_LOG_WARN, "disk", "%s/%s isn't a valid record of a snapshot; it is left alone",
                s->folder, file_of(key, RECORD).name);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
 }
 
 static bool lacks_bytes(const struct disk_store *s, const struct store_snap *e)

@@ -185,8 +185,7 @@ int volume_remove(enum home_kind kind, const char *path, char *why, size_t cap)
     int err = lvm_run(LVM_COMMAND("lvs", "--noheadings", "-o", "lv_name", "-S", snapshots, group),
                       text, sizeof text, why, cap);
     if (!err && text[0]) {
-        snprintf(why, cap, "%s has snapshots; remove those first", path);
-        err = VI_ESTATE;
+        err = vi_fail(VI_ESTATE, why, cap, "%s has snapshots; remove those first", path);
     }
     return err ? err : lvm_run(LVM_COMMAND("lvremove", "-qf", name), NULL, 0, why, cap);
 }

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "xen/disks/hash.h"
 
 bool digest_of_bytes(struct digest *d, const struct digest_question *q, const uint8_t *data)
@@ -28,10 +29,7 @@ bool digest_of_bytes(struct digest *d, const struct digest_question *q, const ui
 /* A cache would hide what the storage has lost. The kernel writes it out before a direct read. */
 static int reopen_direct(int disk)
 {
-    char path[32];
-
-    snprintf(path, sizeof path, "/proc/self/fd/%d", disk);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = open(PATH_OF_FD(disk), O_RDONLY | O_CLOEXEC);
     if (fd >= 0)
         (void)fcntl(fd, F_SETFL, O_DIRECT);
     return fd;

@@ -4,7 +4,6 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,11 +19,8 @@ struct cursor {
 bool cfg_refuse(struct objections *found, unsigned line, const char *fmt, ...)
 {
     char text[OBJECTION_TEXT];
-    va_list words;
 
-    va_start(words, fmt);
-    vsnprintf(text, sizeof text, fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
 
     if (line)
         objections_refuse(found, "line %u: %s", line, text);

@@ -325,11 +325,10 @@ static void add_action(char *out, const char *options, const char *key, enum hv_
 bool cfg_write(const struct cfg_guest *g, char out[XL_FILE_SIZE])
 {
     const struct hv_description *d = &g->is;
-    char uuid[VI_UUID_TEXT];
 
     out[0] = '\0';
     add_text(out, "name", d->name, "");
-    add_text(out, "uuid", vi_uuid_format(&d->uuid, uuid), "");
+    add_text(out, "uuid", UUID_TEXT_OF(&d->uuid), "");
     add_text(out, "type", hv_type_name(d->type), "");
     add_sizes(out, d);
 

@@ -82,12 +82,10 @@ static int open_archive(struct saving *s)
 
 static int new_entry(struct saving *s, const char *name, const char *rest, uint64_t size)
 {
-    char path[HV_NAME_MAX + MEMBER_NAME];
     if (!(s->entry = tar.entry_new()))
         return cli_fail("out of memory");
 
-    snprintf(path, sizeof path, "%s/%s%s", s->m.guest.name, name, rest);
-    tar.entry_set_pathname(s->entry, path);
+    tar.entry_set_pathname(s->entry, PATH_OF("%s/%s%s", s->m.guest.name, name, rest));
     tar.entry_set_mode(s->entry, S_IFREG | 0600);
     tar.entry_set_size(s->entry, (la_int64_t)size);
     tar.entry_set_mtime(s->entry, s->taken_at ? s->taken_at : time(NULL), 0);
@@ -228,8 +226,7 @@ static int put_image(struct saving *s, const struct manifest_image *image, const
                                        : new_entry(s, MEMBER_IMAGE, hash, (uint64_t)st.st_size);
     if (!err)
         err = copy_image(s, fd, (uint64_t)st.st_size, image);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return err;
 }
 
@@ -443,9 +440,9 @@ static int save(struct saving *s, uint64_t room)
 static void report(const struct saving *s)
 {
     const msgpack_object bytes = {MSGPACK_OBJECT_POSITIVE_INTEGER, .via.u64 = s->written};
-    char size[32], uuid[VI_UUID_TEXT];
+    char size[32];
     json_t *all = json_pack("{ss ss ss sI sI sO ss}", "name", s->m.guest.name, "uuid",
-                            vi_uuid_format(&s->m.guest.uuid, uuid), "host", s->host, "taken_at",
+                            UUID_TEXT_OF(&s->m.guest.uuid), "host", s->host, "taken_at",
                             (json_int_t)s->taken_at, "size", (json_int_t)s->written, "disks",
                             s->disks, "consistency", consistency_name(s->consistency));
 

@@ -148,10 +148,9 @@ static int rename_to_new(const char *from, const char *to)
 
 static bool give_name(const struct output *o)
 {
-    char self[40];
-    snprintf(self, sizeof self, "/proc/self/fd/%d", o->fd);
     if (fsync(o->fd) ||
-        (!to_remove && linkat(AT_FDCWD, self, AT_FDCWD, o->unfinished, AT_SYMLINK_FOLLOW)) ||
+        (!to_remove &&
+         linkat(AT_FDCWD, PATH_OF_FD(o->fd), AT_FDCWD, o->unfinished, AT_SYMLINK_FOLLOW)) ||
         (o->replaces ? rename : rename_to_new)(o->unfinished, o->path))
         return false;
 

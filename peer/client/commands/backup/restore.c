@@ -361,10 +361,9 @@ static int only_check(struct restoring *s)
 
 static void go_to_original(struct restoring *s)
 {
-    char uuid[VI_UUID_TEXT];
     const msgpack_object *there = NULL;
     const msgpack_object *r =
-        cli_peek(s->c, "locate", CLI_PARAM("guest", vi_uuid_format(&s->m.guest.uuid, uuid)));
+        cli_peek(s->c, "locate", CLI_PARAM("guest", UUID_TEXT_OF(&s->m.guest.uuid)));
 
     if (cli_each(cli_get(r, "found"), &there) && !cli_is_true(there, "here"))
         (void)cli_get_text(there, "host_id", s->c->other, sizeof s->c->other);
@@ -395,9 +394,8 @@ static int find_point(struct restoring *s)
 /* Another domain's host takes no restore, so only this domain's guests are followed. */
 static void follow_guest_of_point(struct restoring *s)
 {
-    char uuid[VI_UUID_TEXT];
-    const msgpack_object *r = cli_peek(&s->of_point, "locate",
-                                       CLI_PARAM("guest", vi_uuid_format(&s->m.guest.uuid, uuid)));
+    const msgpack_object *r =
+        cli_peek(&s->of_point, "locate", CLI_PARAM("guest", UUID_TEXT_OF(&s->m.guest.uuid)));
     const msgpack_object *there = NULL;
 
     if (cli_length(cli_get(r, "found")) == 1 && cli_each(cli_get(r, "found"), &there) &&
@@ -458,10 +456,9 @@ static int restore(struct restoring *s)
 /* The guest may have been renamed since its backup. */
 static const char *present_name(const struct restoring *s, char out[HV_FULL_NAME_MAX])
 {
-    char uuid[VI_UUID_TEXT];
     const msgpack_object *there = NULL;
     const msgpack_object *r =
-        cli_peek(s->c, "locate", CLI_PARAM("guest", vi_uuid_format(&s->m.guest.uuid, uuid)));
+        cli_peek(s->c, "locate", CLI_PARAM("guest", UUID_TEXT_OF(&s->m.guest.uuid)));
 
     if (!cli_each(cli_get(r, "found"), &there) || !cli_get_text(there, "name", out, HV_NAME_MAX))
         return s->m.guest.name;

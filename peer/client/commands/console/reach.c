@@ -2,7 +2,6 @@
 #include "peer/client/commands/console/reach.h"
 
 #include <fcntl.h>
-#include <stdarg.h>
 #include <string.h>
 
 #include "peer/base/err.h"
@@ -19,10 +18,7 @@ struct place {
 __attribute__((format(printf, 3, 4))) static enum reach_outcome
 because(struct reach *r, enum reach_outcome outcome, const char *fmt, ...)
 {
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(r->why, sizeof r->why, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(r->why, sizeof r->why, fmt);
     r->status = CLI_FAILED;
     return outcome;
 }

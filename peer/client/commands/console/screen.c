@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "peer/base/accounts/accounts.h"
+#include "peer/base/file.h"
 #include "peer/client/commands/console/reach.h"
 
 #define SCREEN_VIEWERS_MOST 8
@@ -120,8 +121,7 @@ static int listen_on_loopback(uint64_t *port)
     fprintf(stderr,
             "violin: port %u of 127.0.0.1 can't be used: %s; choose another with `--port`\n",
             (unsigned)*port, strerror(errno));
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return -1;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/guest/apply.h"
 #include "xen/libxl/cfg/cfg.h"
@@ -72,8 +73,7 @@ static int bring(struct bringing *b, const char *path, const char *former)
         vi_text_add(b->imports, sizeof b->imports, "%s %s\n", hash, path);
     }
 
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return err;
 }
 

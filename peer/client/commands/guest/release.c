@@ -41,7 +41,6 @@ static int print_named(const struct args *a, const struct cli_stored_files *all)
     const struct standalone_file *found = NULL;
     struct vi_id uuid;
     bool by_uuid = !vi_id_parse(&uuid, a->arg[0]);
-    char first[VI_UUID_TEXT], second[VI_UUID_TEXT];
 
     for (unsigned i = 0; i < all->n; i++) {
         const struct standalone_file *f = &all->file[i];
@@ -50,7 +49,7 @@ static int print_named(const struct args *a, const struct cli_stored_files *all)
             continue;
         if (found)
             return cli_fail("several guests are called %s: use %s or %s", a->arg[0],
-                            vi_uuid_format(&found->uuid, first), vi_uuid_format(&f->uuid, second));
+                            UUID_TEXT_OF(&found->uuid), UUID_TEXT_OF(&f->uuid));
         found = f;
     }
 

@@ -1,7 +1,7 @@
 /* `snapshot`, `snapshots` and `rollback`, of `violin guest` and of `violin env`. */
 #include <string.h>
-#include <time.h>
 
+#include "peer/base/clock.h"
 #include "peer/client/commands/internal.h"
 #include "xen/disks/snap.h"
 
@@ -19,14 +19,7 @@ static const char *method_of(const struct args *a, const char *verb, char out[NA
     return out;
 }
 
-static const char *date_of(const msgpack_object *snapshot, char out[NAMES])
-{
-    time_t at = (time_t)cli_get_number(snapshot, "at", 0);
-    struct tm local;
-
-    return localtime_r(&at, &local) && strftime(out, NAMES, "%Y-%m-%d %H:%M:%S", &local) ? out
-                                                                                         : "?";
-}
+#define DATE_OF(snapshot) LOCAL_TIME_OF(cli_get_number(snapshot, "at", 0), "%F %T")
 
 static bool has_snapshots(const msgpack_object *list)
 {
@@ -145,7 +138,7 @@ static int do_list(struct cli_client *c, struct args *a)
 
 static int confirm_rollback(struct cli_client *c, const struct args *a)
 {
-    char method[NAMES], date[NAMES];
+    char method[NAMES];
     msgpack_object r;
     int err = cli_call(c, method_of(a, "rollback", method),
                        CLI_PARAMS(P_TEXT(family_of(a), a->arg[0]), P_TEXT("snapshot", a->arg[1]),
@@ -154,8 +147,7 @@ static int confirm_rollback(struct cli_client *c, const struct args *a)
 
     if (err)
         return err;
-    return cli_confirm(a, "this discards all that %s has written since %s", a->arg[0],
-                       date_of(&r, date));
+    return cli_confirm(a, "this discards all that %s has written since %s", a->arg[0], DATE_OF(&r));
 }
 
 static int do_rollback(struct cli_client *c, struct args *a)

@@ -3,13 +3,13 @@
 #include <limits.h>
 #include <pwd.h>
 #include <sodium.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/client/commands/owners/owners.h"
 
 #define SSHD_FOLDER "/etc/ssh/sshd_config.d"
@@ -55,11 +55,8 @@ int cli_owner_keys(struct cli_client *c, struct args *a)
 __attribute__((format(printf, 1, 2))) static bool succeeds(const char *fmt, ...)
 {
     char line[LINE] = "PATH=$PATH:/usr/sbin:/sbin; ";
-    va_list words;
 
-    va_start(words, fmt);
-    vsnprintf(line + strlen(line), sizeof line - strlen(line), fmt, words);
-    va_end(words);
+    VI_FORMAT_ARGUMENTS(line + strlen(line), sizeof line - strlen(line), fmt);
     return system(line) == 0;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/client/commands/backup/internal.h"
 #include "peer/client/commands/selftest/internal.h"
 
@@ -41,7 +42,7 @@ static bool compare_disk(struct selftest *t, const char *archive, uint64_t write
 bool selftest_back_up(struct selftest *t)
 {
     uint64_t writes_before = t->link.report.block_writes;
-    char path[SELFTEST_TEXT], room[SELFTEST_TEXT];
+    char room[SELFTEST_TEXT];
 
     snprintf(room, sizeof room, "%uM", 2 * SELFTEST_DISK_MIB);
     if (!selftest_run(t, "guest", "backup", t->guest, "-", "--room", room))
@@ -54,9 +55,9 @@ bool selftest_back_up(struct selftest *t)
     selftest_figure(t, "bytes_per_s", speed);
     selftest_say(t, "%.0f MiB at %.1f MiB/s", bytes / SELFTEST_MIB, speed / SELFTEST_MIB);
 
-    bool is_right =
-        selftest_run(t, "guest", "restore", selftest_path_of(archive, path), "--check") &&
-        (t->simulated || compare_disk(t, path, writes_before));
+    const char *path = PATH_OF_FD(archive);
+    bool is_right = selftest_run(t, "guest", "restore", path, "--check") &&
+                    (t->simulated || compare_disk(t, path, writes_before));
     close(archive);
     return is_right && selftest_check(t);
 }

@@ -83,22 +83,17 @@ static void put_member(FILE *out, const char *name, unsigned mode, const void *b
 static int open_module(const char *modules, const struct driver *d)
 {
     static const char *const endings[] = {"", ".xz", ".zst", ".gz"};
-    char path[PATH_MAX];
     int fd = -1;
 
     for (unsigned i = 0; fd < 0 && i < ARRAY_SIZE(endings); i++) {
-        snprintf(path, sizeof path, "%s/%s%s", modules, d->path, endings[i]);
-        fd = open(path, O_RDONLY | O_CLOEXEC);
+        fd = open(PATH_OF("%s/%s%s", modules, d->path, endings[i]), O_RDONLY | O_CLOEXEC);
     }
     return fd;
 }
 
 static bool is_built_in(const char *modules, const struct driver *d)
 {
-    char path[PATH_MAX];
-
-    snprintf(path, sizeof path, "%s/modules.builtin", modules);
-    return file_has(path, d->path);
+    return file_has(PATH_OF("%s/modules.builtin", modules), d->path);
 }
 
 /* Not every kernel can decompress its own modules. Returns the size, or 0. */
@@ -143,8 +138,7 @@ static int put_drivers(FILE *out, const char *modules, char *why, size_t cap)
             continue;
 
         bool whole = fd >= 0 && put_module(out, fd, n++);
-        if (fd >= 0)
-            close(fd);
+        file_close(fd);
         if (!whole)
             return vi_fail(VI_EIO, why, cap,
                            "%s/%s is %s: install the running kernel's package again, or boot the "

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/assert.h"
+#include "peer/base/file.h"
 #include "peer/client/commands/selftest/internal.h"
 
 #define WORDS_MOST 32
@@ -28,12 +29,6 @@ const char *selftest_text(const json_t *object, const char *key)
 double selftest_number(const json_t *object, const char *key)
 {
     return json_number_value(json_object_get(object, key));
-}
-
-const char *selftest_path_of(int fd, char path[SELFTEST_TEXT])
-{
-    snprintf(path, SELFTEST_TEXT, "/proc/self/fd/%d", fd);
-    return path;
 }
 
 /* If `image add` were killed, it would leave half a file in the cache. It shares the lease, so the
@@ -112,8 +107,7 @@ static bool await_child(struct selftest *t, pid_t child, const char **words, int
 
     if (!has_ended && !must_finish(words))
         kill(child, SIGKILL);
-    while (waitpid(child, &status, 0) < 0 && errno == EINTR)
-        continue;
+    (void)TEMP_FAILURE_RETRY(waitpid(child, &status, 0));
 
     json_decref(t->answer);
     t->answer = lseek(t->output, 0, SEEK_SET) ? NULL : json_loadfd(t->output, 0, NULL);
@@ -124,8 +118,7 @@ bool selftest_run_on(struct selftest *t, const char *host, const char **words)
 {
     int errors[2];
 
-    if (t->output >= 0)
-        close(t->output);
+    file_close(t->output);
     if ((t->output = memfd_create("output", MFD_CLOEXEC)) < 0 || pipe2(errors, O_CLOEXEC))
         return selftest_fail(t, "a command can't be started: %s", strerror(errno));
 

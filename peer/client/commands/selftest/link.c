@@ -14,9 +14,7 @@
 
 void selftest_hang_up(struct selftest *t)
 {
-    if (t->link.fd >= 0)
-        close(t->link.fd);
-    t->link.fd = -1;
+    file_close_once(&t->link.fd);
 }
 
 static bool broken(struct selftest *t)

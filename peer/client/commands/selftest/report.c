@@ -1,5 +1,4 @@
 /* The self-test's result: a line for each step as it ends, or one JSON object at the end. */
-#include <stdarg.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -13,13 +12,10 @@
 /* The first reason counts: later ones follow from it. */
 bool selftest_fail(struct selftest *t, const char *fmt, ...)
 {
-    va_list ap;
     if (t->why[0])
         return false;
 
-    va_start(ap, fmt);
-    vsnprintf(t->why, sizeof t->why, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(t->why, sizeof t->why, fmt);
     vi_text_make_utf8(t->why);
     return false;
 }
@@ -42,11 +38,8 @@ void selftest_step_begin(struct selftest *t, const char *name)
 void selftest_say(struct selftest *t, const char *fmt, ...)
 {
     char more[CLI_TEXT_MAX];
-    va_list ap;
 
-    va_start(ap, fmt);
-    vsnprintf(more, sizeof more, fmt, ap);
-    va_end(ap);
+    VI_FORMAT_ARGUMENTS(more, sizeof more, fmt);
     json_object_set_new(t->step, "text",
                         json_sprintf("%s%s", selftest_text(t->step, "text"), more));
 }

@@ -5,6 +5,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/version.h"
 #include "peer/client/commands/backup/tar.h"
 #include "peer/client/commands/selftest/internal.h"
@@ -98,10 +99,8 @@ static void release(struct selftest *t)
         fclose(t->kernel.file);
     if (t->ramdisk.file)
         fclose(t->ramdisk.file);
-    if (t->link.listener >= 0)
-        close(t->link.listener);
-    if (t->output >= 0)
-        close(t->output);
+    file_close(t->link.listener);
+    file_close(t->output);
     cli_disconnect(&t->lease);
     json_decref(t->answer);
     json_decref(t->report);

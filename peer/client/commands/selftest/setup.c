@@ -7,6 +7,8 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/selftest/boot_files.h"
 #include "peer/client/commands/selftest/internal.h"
@@ -62,11 +64,10 @@ static bool make_images(struct selftest *t)
 
 static bool add_image(struct selftest *t, const struct selftest_image *image, const char *kind)
 {
-    char path[SELFTEST_TEXT], name[SELFTEST_TEXT];
+    char name[SELFTEST_TEXT];
 
     snprintf(name, sizeof name, "%s-%s", t->name, kind);
-    return selftest_run(t, "image", "add", selftest_path_of(fileno(image->file), path), "--name",
-                        name);
+    return selftest_run(t, "image", "add", PATH_OF_FD(fileno(image->file)), "--name", name);
 }
 
 /* ---- the lease ---- */
@@ -121,10 +122,8 @@ static bool is_removed(struct selftest *t, char why[CLI_TEXT_MAX])
         return false;
     }
     for (const msgpack_object *test = NULL; cli_each(&r, &test);)
-        if (cli_text_is(test, "name", t->name)) {
-            snprintf(why, CLI_TEXT_MAX, "%s", cli_text(test, "waits_for"));
-            return false;
-        }
+        if (cli_text_is(test, "name", t->name))
+            return vi_fail(false, why, CLI_TEXT_MAX, "%s", cli_text(test, "waits_for"));
     return true;
 }
 

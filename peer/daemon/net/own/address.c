@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 
 #define ADDRESS_EVERY (10 * VI_SEC)
 #define ROUTES_EVERY  VI_SEC
@@ -25,8 +26,7 @@ bool net_local_towards(const struct mesh_addr *to, struct mesh_addr *out)
     ok = ok && getsockname(fd, (struct sockaddr *)&ss, &len) == 0;
     if (ok)
         netaddr_from_sockaddr(out, &ss);
-    if (fd >= 0)
-        close(fd);
+    file_close(fd);
     return ok;
 }
 

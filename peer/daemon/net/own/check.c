@@ -70,13 +70,12 @@ bool net_is_here(const struct daemon *d, const struct mesh_addr *ip)
 static void wrong(struct daemon *d)
 {
     struct net_check *c = &d->net->check;
-    char seen[MESH_ADDR_TEXT];
     if (d->net->advertised)
         snprintf(d->net->wrong_address, sizeof d->net->wrong_address,
                  "`advertise` tells the others %s, but nothing arrives there: %s sees this host at "
                  "%s. Correct the setting, or open that port",
                  d->net->address, net_member_name(d, &c->whom),
-                 c->seen.family ? mesh_addr_format(&c->seen, seen) : "no address of its own");
+                 c->seen.family ? ADDR_TEXT_OF(&c->seen) : "no address of its own");
     else if (c->seen.family && net_is_here(d, &c->seen)) {
         d->net->proven = c->seen;
         d->net->next_address = 0;

@@ -181,7 +181,7 @@ static void on_invited(void *arg, int err, const uint8_t *body, size_t len)
         return;
 
     s->inviting = false;
-    if (err || provision_answer_decode(&a, body, len))
+    if (err || decode_as(provision_answer, &a, body, len))
         return;
 
     if (a.state != GUEST_LEASED || !a.hosts) {

@@ -205,12 +205,11 @@ static void write_guest(struct vi_writer *w, const struct roster *r, const struc
                         const struct roster_entry *g)
 {
     const struct env *e = envs_by_id(r->arg, &g->env);
-    char host[DAEMON_NAME];
 
     vi_open_map(w);
     put_text(w, "name", g->name);
     put_uuid(w, "uuid", &g->id);
-    put_text(w, "host", roster_host_name(r, h, host));
+    put_text(w, "host", ROSTER_HOST_NAME(r, h));
     put_text_if_any(w, "domain", h->domain);
     put_text(w, "last_state", g->state);
     if (e)
@@ -249,7 +248,7 @@ static bool is_lost_abroad(const struct roster_host *h)
 
 static void warn_of_partners(struct daemon *d, struct seen *s, const struct roster *r)
 {
-    char names[LIST_TEXT] = "", host[DAEMON_NAME];
+    char names[LIST_TEXT] = "";
     const struct roster_host *first = NULL;
 
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
@@ -264,7 +263,7 @@ static void warn_of_partners(struct daemon *d, struct seen *s, const struct rost
     if (first && daemon_now() - s->lost_since >= LOST_AFTER)
         daemon_warn(d, WARN_PARTNER,
                     "%.70s %s, and our guests in that domain may be down (%s): ask its operator",
-                    roster_host_name(r, first, host), roster_reply_text(first->reply), names);
+                    ROSTER_HOST_NAME(r, first), roster_reply_text(first->reply), names);
     else
         daemon_warn(d, WARN_PARTNER, NULL);
 }

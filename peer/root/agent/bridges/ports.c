@@ -132,7 +132,7 @@ bool agent_ports_read_linux(struct agent_ports *ports, const struct agent_links 
     h->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
     i->ifi_family = AF_BRIDGE;
     mnl_attr_put_u32(h, IFLA_EXT_MASK, RTEXT_FILTER_BRVLAN_COMPRESSED);
-    bool good = !any_filters || !agent_netlink_ask(NETLINK_ROUTE, h, on_port, &r);
+    bool good = !any_filters || !netlink_ask(NETLINK_ROUTE, h, on_port, &r);
     return replace_if(good, ports, &r.found);
 }
 

@@ -62,7 +62,7 @@ int agent_uplink_open(const struct agent *a, const struct vi_id *env, const char
                        "`violin config reload`",
                        iface);
 
-    int error = if_nametoindex(p.port) ? 0 : agent_link_pair(p.port, port_mac, p.end);
+    int error = if_nametoindex(p.port) ? 0 : netdev_pair(p.port, port_mac, p.end, -1);
     if (error)
         return vi_fail(VI_EIO, why, cap, "%s: can't make it (modprobe veth): %s", p.port,
                        strerror(error));
@@ -77,8 +77,5 @@ int agent_uplink_open(const struct agent *a, const struct vi_id *env, const char
 
 void agent_uplink_remove(const struct vi_id *env)
 {
-    int index = (int)if_nametoindex(pair_of(env).port);
-
-    if (index)
-        (void)agent_link_remove(index);
+    (void)netdev_remove(pair_of(env).port);
 }

@@ -176,7 +176,7 @@ static inline void step(struct envmove_event *ev)
 static inline void say(const struct vi_id *from, const struct envmove_msg *m)
 {
     uint8_t b[ENVMOVE_MESSAGE_MAX];
-    int n = envmove_encode(m, b, sizeof b);
+    int n = encode_as(envmove_msg, m, b, sizeof b);
     struct envmove_event ev = {
         .kind = ENVMOVE_EV_MESSAGE, .peer = *from, .data = b, .len = (size_t)n};
     assert_true(n > 0);

@@ -48,7 +48,7 @@ static int decided(void)
     for (unsigned i = 0; i < n; i++)
         for (unsigned h = 0; h < HOSTS; h++)
             if (fx[i].kind == ENVMOVE_FX_SEND && vi_id_equal(&fx[i].peer, &t.host[h]) &&
-                !envmove_decode(&m, fx[i].data, fx[i].len) && m.kind == ENVMOVE_MSG_LOOK) {
+                !decode_as(envmove_msg, &m, fx[i].data, fx[i].len) && m.kind == ENVMOVE_MSG_LOOK) {
                 t.asked[h]++;
                 answer(h, &m);
             }
@@ -138,7 +138,7 @@ static const char *asked_for_room(unsigned each)
     n = t.n_fx;
     memcpy(fx, t.fx, sizeof fx);
     for (unsigned i = 0; i < n; i++)
-        if (fx[i].kind == ENVMOVE_FX_SEND && !envmove_decode(&m, fx[i].data, fx[i].len) &&
+        if (fx[i].kind == ENVMOVE_FX_SEND && !decode_as(envmove_msg, &m, fx[i].data, fx[i].len) &&
             m.kind == ENVMOVE_MSG_LOOK) {
             memset(&seen, 0, sizeof seen);
             seen.kind = ENVMOVE_MSG_SEEN;
@@ -174,7 +174,7 @@ static const char *asks_for_move(unsigned domain, unsigned move)
     say(&t.foreign, &m);
 
     for (const struct envmove_effect *fx = t.fx; fx < t.fx + t.n_fx; fx++)
-        if (fx->kind == ENVMOVE_FX_SEND && !envmove_decode(&m, fx->data, fx->len) &&
+        if (fx->kind == ENVMOVE_FX_SEND && !decode_as(envmove_msg, &m, fx->data, fx->len) &&
             m.kind == ENVMOVE_MSG_REFUSE)
             return m.why;
     return "";
@@ -280,7 +280,8 @@ static const struct envmove_effect *next_migration(void)
         t.now += VI_SEC;
         tick();
         for (unsigned i = 0; !effect_of(ENVMOVE_FX_MOVE) && i < t.n_fx; i++)
-            if (t.fx[i].kind == ENVMOVE_FX_SEND && !envmove_decode(&m, t.fx[i].data, t.fx[i].len) &&
+            if (t.fx[i].kind == ENVMOVE_FX_SEND &&
+                !decode_as(envmove_msg, &m, t.fx[i].data, t.fx[i].len) &&
                 m.kind == ENVMOVE_MSG_RENEW_LEASE) {
                 m.kind = ENVMOVE_MSG_LEASED;
                 say(&t.foreign, &m);
@@ -473,8 +474,8 @@ static void test_a_guest_that_has_grown_gets_a_larger_place(void **state)
     for (vi_time end = t.now + 20 * VI_SEC; t.now < end; t.now += VI_SEC) {
         tick();
         for (unsigned i = 0; i < t.n_fx; i++)
-            if (t.fx[i].kind == ENVMOVE_FX_SEND && !envmove_decode(&m, t.fx[i].data, t.fx[i].len) &&
-                m.kind == ENVMOVE_MSG_ASK)
+            if (t.fx[i].kind == ENVMOVE_FX_SEND &&
+                !decode_as(envmove_msg, &m, t.fx[i].data, t.fx[i].len) && m.kind == ENVMOVE_MSG_ASK)
                 asked_kb = m.plan.g[0].kb;
     }
     assert_int_equal(asked_kb, 2 * GIB);
@@ -499,7 +500,8 @@ static bool frees_its_room(enum envmove_guest_state said)
 
     assert_int_equal(t.s->lead[0].phase, LEAD_SPLIT);
     for (unsigned i = 0; i < t.n_fx; i++)
-        back |= t.fx[i].kind == ENVMOVE_FX_SEND && !envmove_decode(&m, t.fx[i].data, t.fx[i].len) &&
+        back |= t.fx[i].kind == ENVMOVE_FX_SEND &&
+                !decode_as(envmove_msg, &m, t.fx[i].data, t.fx[i].len) &&
                 m.kind == ENVMOVE_MSG_BACK;
     return back;
 }

@@ -375,9 +375,9 @@ static void test_largest_messages(void **state)
             m.seen.guest[i].least_host_pct = 12800;
         }
         memset(m.seen.edited_name, 'e', sizeof m.seen.edited_name - 1);
-        n = envmove_encode(&m, b, sizeof b);
+        n = encode_as(envmove_msg, &m, b, sizeof b);
         assert_true(n > 0);
-        assert_int_equal(envmove_decode(&back, b, (size_t)n), 0);
+        assert_int_equal(decode_as(envmove_msg, &back, b, (size_t)n), 0);
         assert_int_equal(back.kind, k);
         assert_true(back.n == UINT64_MAX);
         if (k == ENVMOVE_MSG_SEEN) {
@@ -391,7 +391,7 @@ static void test_largest_messages(void **state)
         if (k == ENVMOVE_MSG_GO)
             assert_memory_equal(&back.plan, &m.plan, sizeof m.plan);
         for (int cut = 0; cut < n; cut++)
-            assert_int_not_equal(envmove_decode(&back, b, (size_t)cut), 0);
+            assert_int_not_equal(decode_as(envmove_msg, &back, b, (size_t)cut), 0);
     }
     g.move = boot;
     g.phase = GRANT_GO;
@@ -460,7 +460,7 @@ static void test_parts_make_their_message(void **state)
         vi_rng_bytes(&rng, whole, len);
         for (unsigned tries = 0; !p; tries++) {
             size_t n = envmove_part(whole, len, vi_rng_below(&rng, 7), b);
-            assert_true(tries < 500 && (!n || !envmove_decode(&m, b, n)));
+            assert_true(tries < 500 && (!n || !decode_as(envmove_msg, &m, b, n)));
             if (!n || (p = envmove_join(s, round, &from, &m)))
                 continue;
             m.n = vi_rng_below(&rng, 2 * sizeof whole);

@@ -18,13 +18,13 @@ static void there_and_back(void **unused)
         q.disk[i].sectors = ((uint64_t)1 << 40) - i;
     }
     q.disk[3].since.b[2] = 7;
-    n = diskask_encode(&q, b, sizeof b);
+    n = encode_as(diskask, &q, b, sizeof b);
     assert_true(n > 0);
-    assert_int_equal(diskask_decode(&r, b, (size_t)n), 0);
+    assert_int_equal(decode_as(diskask, &r, b, (size_t)n), 0);
     assert_memory_equal(&q, &r, sizeof q);
     for (int i = 0; i < n; i++)
-        assert_int_equal(diskask_decode(&r, b, (size_t)i), VI_EPROTO);
-    assert_int_equal(diskask_encode(&q, b, 40), VI_EFULL);
+        assert_int_equal(decode_as(diskask, &r, b, (size_t)i), VI_EPROTO);
+    assert_int_equal(encode_as(diskask, &q, b, 40), VI_EFULL);
 }
 
 static void too_many_or_too_large(void **unused)
@@ -34,20 +34,20 @@ static void too_many_or_too_large(void **unused)
     int n;
     (void)unused;
     q.disk[0].sectors = ((uint64_t)1 << 40) + 1;
-    n = diskask_encode(&q, b, sizeof b);
-    assert_int_equal(diskask_decode(&r, b, (size_t)n), VI_EPROTO);
+    n = encode_as(diskask, &q, b, sizeof b);
+    assert_int_equal(decode_as(diskask, &r, b, (size_t)n), VI_EPROTO);
     q = (struct diskask){.n = DISKASK_MOST};
-    n = diskask_encode(&q, b, sizeof b);
-    assert_int_equal(diskask_decode(&r, b, (size_t)n), 0);
+    n = encode_as(diskask, &q, b, sizeof b);
+    assert_int_equal(decode_as(diskask, &r, b, (size_t)n), 0);
     size_t one = (size_t)(n - 5) / DISKASK_MOST; /* b[4] is the number of disks */
     memcpy(b + n, b + 5, one);
     b[4]++;
-    assert_int_equal(diskask_decode(&r, b, (size_t)n + one), VI_EPROTO);
+    assert_int_equal(decode_as(diskask, &r, b, (size_t)n + one), VI_EPROTO);
     b[1] = 2; /* of a version to come */
     b[2] = 0x90;
-    assert_int_equal(diskask_decode(&r, b, 3), VI_EPROTO);
+    assert_int_equal(decode_as(diskask, &r, b, 3), VI_EPROTO);
     b[1] = 1;
-    assert_int_equal(diskask_decode(&r, b, 3), 0);
+    assert_int_equal(decode_as(diskask, &r, b, 3), 0);
     assert_int_equal(r.n, 0);
 }
 
