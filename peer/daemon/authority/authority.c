@@ -369,6 +369,8 @@ static void enforce(struct daemon *d)
         if (vi_id_equal(&b->e[i].peer, &d->me.id)) {
             const char *when = LOCAL_TIME_OF(b->e[i].r.at / VI_SEC, "%F %R");
 
+            mesh_io_mute(d->mesh); /* the others would only refuse its handshakes */
+
             daemon_warn(
                 d, WARN_REVOKED,
                 "this host's key was revoked (%s)%s%.100s; to come back, join again with new keys",
