@@ -143,7 +143,7 @@ struct turn_request provision_start_request(const struct provision *m,
         stopped = stopped ? stopped : &t->host;
     }
     if (!stopped)
-        return (struct turn_request){TURN_WISH_NONE};
+        return (struct turn_request){.kind = TURN_WISH_NONE};
 
     domain[0] = '\0';
     if (running || r.stays || was_sent_there(m, &terms, stopped))
@@ -151,7 +151,7 @@ struct turn_request provision_start_request(const struct provision *m,
     (void)provision_domain_is(m, stopped, its);
 
     bool is_split_for_good = r.stays && strcmp(its, domain) != 0; /* no domain can plan that */
-    return is_split_for_good ? (struct turn_request){TURN_WISH_NONE} : r;
+    return is_split_for_good ? (struct turn_request){.kind = TURN_WISH_NONE} : r;
 }
 
 /* ---- choosing ---- */

@@ -70,7 +70,7 @@ static void begin_waiting(struct provision *m, vi_time now, struct provision_job
 bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_job *j)
 {
     char domain[PROVISION_DOMAIN] = "";
-    struct turn_request r = {TURN_WISH_NONE};
+    struct turn_request r = {.kind = TURN_WISH_NONE};
     bool is_held = j->kind == PROVISION_START && provision_is_held(m, j);
 
     if (j->kind == PROVISION_START && !is_held)
@@ -79,7 +79,7 @@ bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_jo
 
     if (!takes_turn || !is_job(m, j)) {
         provision_turn_end(m, j);
-        r = (struct turn_request){TURN_WISH_NONE};
+        r = (struct turn_request){.kind = TURN_WISH_NONE};
     }
     if (!is_held && (r.kind == TURN_WISH_NONE || j->turn.has_come))
         return false;
