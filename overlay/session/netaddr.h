@@ -8,9 +8,9 @@
 
 /* Returns the length of what it wrote to `to`. */
 socklen_t netaddr_to_sockaddr(const struct mesh_addr *a, struct sockaddr_storage *to);
-/* An IPv4-mapped IPv6 address becomes IPv4. If it is neither, the family becomes 0. */
-void netaddr_from_sockaddr(struct mesh_addr *a,
-                           const void *from); /* a struct sockaddr of any family */
+/* `from` is a struct sockaddr of any family, or NULL. An IPv4-mapped IPv6 address becomes IPv4. If
+ * it is neither, the family becomes 0. */
+void netaddr_from_sockaddr(struct mesh_addr *a, const void *from);
 /* Can only this machine itself reach it: 127.0.0.0/8 or ::1? */
 bool netaddr_is_loopback(const struct mesh_addr *a);
 /* Reads "host:port" or "[v6]:port". A name is looked up, which blocks until the name servers have

@@ -32,8 +32,8 @@ static int loop_over(int file)
     int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
 
     for (int i = 0; control >= 0 && i < LOOP_TRIES; i++) { /* others take free numbers, too */
-        int loop = open(PATH_OF("/dev/loop%d", ioctl(control, LOOP_CTL_GET_FREE)),
-                        O_RDONLY); /* pygrub inherits it, so it lasts as long */
+        /* pygrub inherits it, so it lasts as long */
+        int loop = open(PATH_OF("/dev/loop%d", ioctl(control, LOOP_CTL_GET_FREE)), O_RDONLY);
         if (loop < 0 || ioctl(loop, LOOP_CONFIGURE, &c) == 0)
             return loop;
         close(loop);

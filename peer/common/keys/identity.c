@@ -43,8 +43,7 @@ int identity_read_file(const char *dir, const char *name, void *data, size_t cap
         return errno == ENOENT ? VI_ENOTFOUND : VI_EIO;
 
     size_t have = file_read(fd, data, cap);
-    ssize_t n =
-        read(fd, &extra, 1); /* tells the file's end from an error, and from a longer file */
+    ssize_t n = read(fd, &extra, 1); /* tells the end from an error, and from a longer file */
     close(fd);
     if (n > 0 && have == cap)
         return VI_EFULL;

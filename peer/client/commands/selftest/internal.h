@@ -69,7 +69,6 @@ int selftest_conclude(struct selftest *t, bool passed);
 #define SELFTEST_WORDS(...)  ((const char *[]){__VA_ARGS__, NULL})
 #define selftest_run(t, ...) selftest_run_on(t, NULL, SELFTEST_WORDS(__VA_ARGS__))
 bool selftest_run_on(struct selftest *t, const char *host, const char **words);
-/* A path by which such a command can open one of this process's files. */
 /* Fields of a JSON object; "" or 0 if they are missing. */
 const char *selftest_text(const json_t *object, const char *key);
 double selftest_number(const json_t *object, const char *key);
