@@ -94,15 +94,19 @@ class RoundOfSome(replica_actions.Round):
         option, self.left_out = choose_guests(self, state)
         return super().choose(state).replace(" --all", "") + " " + option
 
+    def check_points(self):
+        (shown,) = call(replica_actions.receiver_of(self.lane).socket, "env.replicas", {"env": self.env})["environments"]
+        left_out = {guest["name"] for guest in shown["guests"] if guest["state"] == "left-out"}
+        lacking = [name for name in set(self.guests) - self.left_out
+                   if max(replica_actions.points_of(self.lane, name).values(), default=0) < self.began]
+        is_wrong = lacking or left_out & set(self.guests) != self.left_out
+        if is_wrong and not self.lane.mishaps():  # one may have begun during these questions
+            self.lane.world.fail(self.env, f"leaves out {left_out}, and {lacking} lack a point: {self.command}")
+
     def has_effect(self):
         if self.command.ok and not self.lane.mishaps():
-            receiver = replica_actions.receiver_of(self.lane)
-            (shown,) = call(receiver.socket, "env.replicas", {"env": self.env})["environments"]
-            left_out = {guest["name"] for guest in shown["guests"] if guest["state"] == "left-out"}
-            lacking = [name for name in set(self.guests) - self.left_out
-                       if max(replica_actions.points_of(self.lane, name).values(), default=0) < self.began]
-            if lacking or left_out & set(self.guests) != self.left_out:
-                self.lane.world.fail(self.env, f"leaves out {left_out}, and {lacking} lack a point: {self.command}")
+            with contextlib.suppress(OSError):  # the receiver goes down just now
+                self.check_points()
         return self.command.ok
 
 

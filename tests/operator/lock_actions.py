@@ -52,7 +52,7 @@ class Locking(Action):
 
         def is_unlocked():
             undo = Ended(world.home[0] if host in world.lost else host, self.words.replace(" lock ", " unlock "))
-            is_lost = "no guest `" in undo.said and "It may be on away" not in undo.said
+            is_lost = "no guest `" in undo.said and "It may be on" not in undo.said
             return not world.outage() and (undo.ok and "hasn't confirmed" not in undo.said or is_lost)
         wait_for("it is unlocked", is_unlocked, 600)
         if host not in world.lost:
