@@ -105,6 +105,15 @@ static enum MHD_Result find(const struct server *s, struct MHD_Connection *c, co
                   NULL);
 }
 
+/* libmicrohttpd's answer lasts only until the next question, but the address in it stays. */
+static const struct sockaddr *address_of(struct MHD_Connection *c)
+{
+    const union MHD_ConnectionInfo *its =
+        MHD_get_connection_info(c, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+
+    return its ? its->client_addr : NULL;
+}
+
 /* This process has the group that may read at the control socket. */
 static enum access_sender sender_of(struct MHD_Connection *c, const struct sockaddr *from)
 {
@@ -138,8 +147,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const cha
                                   size_t *upload_size, void **state)
 {
     const struct server *s = arg;
-    const union MHD_ConnectionInfo *from =
-        MHD_get_connection_info(c, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+    const struct sockaddr *from = address_of(c);
     (void)version;
     (void)upload;
     if (*state) {
@@ -153,7 +161,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const cha
                       "This server doesn't answer for that host name. If the name is right, add it "
                       "to `web-names` in violin.conf.\n",
                       NULL, NULL);
-    if (!from || !access_allowed(&s->access, from->client_addr, sender_of(c, from->client_addr),
+    if (!from || !access_allowed(&s->access, from, sender_of(c, from),
                                  MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Authorization")))
         return refuse_sender(s, c);
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)

@@ -44,7 +44,7 @@ class Web:
 
     def __exit__(self, *_):
         self.process.terminate()
-        assert self.process.wait(20) == 0, self.process.stderr.read()
+        assert self.process.wait(20) == 0, (self.process.returncode, self.said + self.process.stderr.read())
 
 
 def basic(token):
