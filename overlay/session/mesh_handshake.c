@@ -440,10 +440,8 @@ static void establish(struct mesh *m, vi_time now, const struct mesh_addr *from,
         return;
     p->half.local = 0; /* the index belongs to the session now */
     mesh_half_end(m, &p->half);
-    mesh_session_drop(m, p, &p->prev);
     mesh_session_drop(m, p, &p->next);
-    p->prev = p->cur;
-    p->cur = s;
+    mesh_session_replace(m, p, s);
     p->cert = *c;
     p->has_cert = true;
     p->ciphers |= hello->ciphers;

@@ -301,6 +301,7 @@ struct mesh_session *mesh_session_new(struct mesh *m, const struct noise_handsha
                                       uint32_t local, uint32_t remote, enum noise_cipher c,
                                       uint16_t rx_queues, vi_time now);
 void mesh_session_drop(struct mesh *m, struct mesh_peer *p, struct mesh_session **s);
+void mesh_session_replace(struct mesh *m, struct mesh_peer *p, struct mesh_session *s);
 void mesh_session_seal(struct mesh *m, struct mesh_session *s, const struct mesh_addr *to,
                        const uint8_t *data, size_t len);
 /* The same for any type of packet on queue 0. `len` is at most MESH_RELAY_MAX - MESH_OVERHEAD. */

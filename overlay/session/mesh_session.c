@@ -77,6 +77,21 @@ void mesh_session_drop(struct mesh *m, struct mesh_peer *p, struct mesh_session 
     free(s);
 }
 
+/* The current session stays for late packets. But if it was never confirmed, frames still take the
+ * one before it, which then stays instead. */
+void mesh_session_replace(struct mesh *m, struct mesh_peer *p, struct mesh_session *s)
+{
+    bool is_prev_in_use = p->cur && !p->cur->confirmed && p->prev && p->prev->confirmed;
+
+    if (is_prev_in_use) {
+        mesh_session_drop(m, p, &p->cur);
+    } else {
+        mesh_session_drop(m, p, &p->prev);
+        p->prev = p->cur;
+    }
+    p->cur = s;
+}
+
 void mesh_peer_up(struct mesh *m, struct mesh_peer *p)
 {
     struct mesh_effect *fx;
@@ -215,9 +230,7 @@ int mesh_peer_send(struct mesh *m, struct mesh_peer *p, uint8_t channel, const u
  * one. */
 static void promote(struct mesh *m, struct mesh_peer *p, const struct mesh_addr *from, vi_time now)
 {
-    mesh_session_drop(m, p, &p->prev);
-    p->prev = p->cur;
-    p->cur = p->next;
+    mesh_session_replace(m, p, p->next);
     p->next = NULL;
     p->cur->confirmed = true;
     p->cert = p->next_cert;

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
+
 struct mesh_world w;
 
 static void make_node(unsigned i)
@@ -165,6 +167,23 @@ static void keep_last(struct node *n, const struct mesh_effect *fx)
         memcpy(n->last, fx->data, fx->len);
 }
 
+static void follow_keys(struct node *n, const struct mesh_keys *k)
+{
+    uint32_t *spare = NULL;
+    unsigned had = 0, left = 0;
+
+    for (uint32_t *s = n->for_frames; s < n->for_frames + ARRAY_SIZE(n->for_frames); s++) {
+        had += *s != 0;
+        *s = *s == k->local ? 0 : *s;
+        left += *s != 0;
+        spare = *s ? spare : s;
+    }
+    if (k->send && !k->withdrawn && spare)
+        *spare = k->local;
+    else
+        n->gaps += had && !left;
+}
+
 void drain(struct node *n)
 {
     const struct mesh_effect *fx;
@@ -184,6 +203,7 @@ void drain(struct node *n)
             break;
         case MESH_FX_KEYS:
             n->withdrawn += fx->keys.withdrawn;
+            follow_keys(n, &fx->keys);
             if (!fx->keys.withdrawn &&
                 (vi_id_equal(&fx->peer, &A->id) || vi_id_equal(&fx->peer, &B->id)))
                 n->keys = fx->keys;

@@ -44,6 +44,8 @@ struct node {
     int err;                    /* of the newest answer, or why a peer went down */
     enum mesh_down why;
     struct mesh_keys keys;
+    uint32_t for_frames[8];         /* the sessions on which its data path may send; 0: none */
+    unsigned gaps;                  /* how often it has lost the last of them */
     uint8_t last[MESH_PAYLOAD_MAX]; /* the newest message, request or answer */
     uint8_t data[MESH_INNER_MAX];
     size_t data_len;

@@ -131,6 +131,24 @@ static void test_rekey_without_loss(void **state)
     assert_int_equal(A->keys.local, B->keys.remote);
 }
 
+/* Handshakes cross, and follow each other before the first is confirmed. */
+static void test_frames_always_have_a_session(void **state)
+{
+    (void)state;
+    A->cfg.rekey_after = B->cfg.rekey_after = VI_SEC;
+    restart(A);
+    restart(B);
+    connect_to(A, B);
+    run(VI_SEC / 2);
+
+    w.loss = 5;
+    w.jitter = 400 * VI_MSEC;
+    talk(A, B, 10 * VI_MIN);
+    assert_true(mesh_counters(A->m)->handshakes_done > 100);
+    assert_int_equal(A->downs + B->downs, 0);
+    assert_int_equal(A->gaps + B->gaps, 0);
+}
+
 static void test_rekey_by_count(void **state)
 {
     (void)state;
@@ -553,6 +571,7 @@ int main(void)
         T(test_connect_and_send),
         T(test_bad_network),
         T(test_rekey_without_loss),
+        T(test_frames_always_have_a_session),
         T(test_rekey_by_count),
         T(test_simultaneous),
         T(test_restart_heals),
