@@ -37,6 +37,11 @@ def warns(host, check):
     return any(finding["check"] == check for finding in host.status()["findings"])
 
 
+def awaits_choice(host):
+    """A held original is a warning at once, but its receiver tells of the recovery a moment later."""
+    return warns(host, "recovery") and host.status()["recoveries"]
+
+
 def is_joined(host):
     return {r["state"] for r in host.status()["recoveries"]} <= {"joined"}
 
@@ -104,7 +109,7 @@ def start_originals(*hosts, guests=GUESTS):
 
 def come_back(home, receiver):
     home.start()
-    wait_for("both warn", lambda: warns(home, "recovery") and warns(receiver, "recovery"), 120)
+    wait_for("both warn", lambda: awaits_choice(home) and awaits_choice(receiver), 120)
     start_originals(home)
     wait_for("the home sees the other copies", lambda: any(
         g["host"].startswith(receiver.name) for g in call(home.socket, "guests.all", {})["guests"]), 120)

@@ -31,7 +31,7 @@ def they_yield():
         host.start()
     wait_for("the originals are held", lambda: set().union(*map(lost_site.held_on, earth)) == GUESTS, 180)
     lab.wait_members(3, earth)
-    wait_for("their hosts warn", lambda: all(lost_site.warns(h, "recovery") for h in earth if lost_site.held_on(h)))
+    wait_for("their hosts warn", lambda: all(lost_site.awaits_choice(h) for h in earth if lost_site.held_on(h)))
     assert not running_at_home()
 
     earth[0].order("env", "recover", "shop", "--choose", "recovered")

@@ -8,7 +8,7 @@ import examples
 import lost_site
 from harness import main, needs, part, test
 from lab import Lab, run, wait_for
-from lost_site import GUESTS, MIB, disk, federate, is_joined, power_off, start, warns, write
+from lost_site import GUESTS, MIB, awaits_choice, disk, federate, is_joined, power_off, start, warns, write
 from mortal import events, running_on, stays
 from stores import unchanged
 
@@ -133,7 +133,7 @@ def the_site_returns():
         host.start()
     lab.guest(h1, "desk", "10.9.0.9", h1.json("env", "show", "shop")["bridge"], memory=64, used=32)
     follow("When the site returns")
-    wait_for("all warn", lambda: all(warns(host, "recovery") for host in lab.hosts))
+    wait_for("all warn", lambda: all(awaits_choice(host) for host in lab.hosts))
     lost_site.start_originals(h1, h2)
     wait_for("venus has heard of both hosts", lambda: len(h3.json("env", "show", "shop")["hosts"]) == 3, 120)
 
@@ -183,7 +183,7 @@ def a_choice_reaches_hosts_that_were_not_asked_yet():
     power_off(h1, h2)
     violin(h3, "env recover shop")
     h1.start()
-    wait_for("host1 warns", lambda: warns(h1, "recovery"), 120)
+    wait_for("host1 warns", lambda: awaits_choice(h1), 120)
     h3.stop()
     h2.start()
     lab.wait_members(2, [h1, h2])
@@ -209,7 +209,7 @@ part("forced", one_host_each)
 def the_originals_are_chosen():
     violin(h3, "env recover shop --force")
     written = write(h3, "shop-1")
-    wait_for("both warn", lambda: warns(h1, "recovery") and warns(h3, "recovery"))
+    wait_for("both warn", lambda: awaits_choice(h1) and awaits_choice(h3))
     violin(h1, "env recover shop --choose original")
     wait_for("the recovered guests have yielded", lambda: len(re.findall("has yielded", str(events(h3)))) == 2)
     assert running_on(h1) == GUESTS and not running_on(h3)
@@ -226,7 +226,7 @@ def the_home_yields_to_its_recoverer():
     written = write(h1, "shop-1")
     h1.set_pool(10)
     violin(h3, "env recover shop --force --only shop-1")
-    wait_for("the home warns", lambda: warns(h1, "recovery"))
+    wait_for("the home warns", lambda: awaits_choice(h1))
     assert running_on(h1) == GUESTS
 
     follow("Let the home yield by itself")
@@ -276,7 +276,7 @@ def originals_are_known_by_their_identity():
     wait_for("it has migrated", lambda: not shell(h1.name, "migrate web host2")[0])
 
     violin(h3, "env recover shop")
-    wait_for("both warn", lambda: warns(h2, "recovery") and warns(h3, "recovery"), 120)
+    wait_for("both warn", lambda: awaits_choice(h2) and awaits_choice(h3), 120)
     assert running_on(h2) == {"web"}
     violin(h1, "env recover shop --choose recovered")
     wait_for("it has yielded", lambda: not running_on(h2) and is_joined(h3))
@@ -341,7 +341,7 @@ def a_member_recovers():
 
     h1.start()
     xl_create()
-    wait_for("both warn", lambda: warns(h1, "recovery") and warns(h2, "recovery"))
+    wait_for("both warn", lambda: awaits_choice(h1) and awaits_choice(h2))
     refused(h2, "migrate shop-1 host1 --force", "kept apart")
     violin(h2, "env recover shop --choose recovered")
     wait_for("all have yielded", lambda: is_joined(h2) and not running_on(h1))

@@ -95,7 +95,8 @@ class RoundOfSome(replica_actions.Round):
         return super().choose(state).replace(" --all", "") + " " + option
 
     def check_points(self):
-        (shown,) = call(replica_actions.receiver_of(self.lane).socket, "env.replicas", {"env": self.env})["environments"]
+        receiver = replica_actions.receiver_of(self.lane)
+        (shown,) = call(receiver.socket, "env.replicas", {"env": self.env})["environments"]
         left_out = {guest["name"] for guest in shown["guests"] if guest["state"] == "left-out"}
         lacking = [name for name in set(self.guests) - self.left_out
                    if max(replica_actions.points_of(self.lane, name).values(), default=0) < self.began]

@@ -104,7 +104,7 @@ static void conclude(const struct choosing *o)
         rpc_error(o->call, o->err, "not every host has the choice, so repeat it: %s", o->why);
     else if (!o->chosen)
         rpc_error(o->call, VI_ESTATE,
-                  "no host has heard of a recovery of %s: `violin status` warns once one has",
+                  "no receiver has told of a recovery of %s yet: try again when one is in reach",
                   o->name);
     else
         answer(o);
