@@ -41,7 +41,7 @@ RUNS = [
     ("handover", "safety", "-DCRASHES=2 -DREBOOTS=2", False),
     ("handover", "journal lost", "-DCRASHES=2 -DREBOOTS=1 -DJLOSS=1 -DWRITES=0", False),
     ("handover", "it ends", "-DLIVE -DCRASHES=2", True),
-    ("handover", "safety with a disk", "-DDISKS=1 -DCRASHES=2 -DREBOOTS=2", False),
+    ("handover", "safety with a disk", "-DDISKS=1 -DCRASHES=1 -DREBOOTS=1", False),
     ("handover", "it ends with a disk", "-DDISKS=1 -DLIVE -DCRASHES=1", True),
     ("terms", "a lease in time", "", False),
     ("envmove", "two moves", "-DMOVES=2 -DLOSS=0 -DSLIPS=0 -DATTEMPTS=1", False),
@@ -62,6 +62,7 @@ RUNS = [
 ]
 # These are left out with the variants.
 LONG_RUNS = [
+    ("handover", "a disk, and more outages", "-DDISKS=1 -DCRASHES=2 -DREBOOTS=2", False),
     ("handover", "a full disk", "-DFULL=1 -DCRASHES=1 -DREBOOTS=1", False),
     ("handover", "a full disk, and a guest with one", "-DFULL=1 -DDISKS=1 -DCRASHES=1 -DREBOOTS=1", False),
 ]
