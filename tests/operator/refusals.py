@@ -104,7 +104,7 @@ def rightly_falls_short(case):
         return case.guest(lambda guest: guest.origin != "made") or bool(case.others)
     if "is in another domain" in case.command.said:
         return case.is_a("env apply")
-    has_left_its_standby = re.search(UNCONFIRMED, case.command.said) and case.beside("migrate")
+    has_left_its_standby = re.search(UNCONFIRMED, case.command.said) and (case.beside("migrate") or policy(case))
     return outage(case) or has_left_its_standby
 
 
