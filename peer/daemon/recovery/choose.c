@@ -104,7 +104,8 @@ static void conclude(const struct choosing *o)
         rpc_error(o->call, o->err, "not every host has the choice, so repeat it: %s", o->why);
     else if (!o->chosen)
         rpc_error(o->call, VI_ESTATE,
-                  "no receiver has told of a recovery of %s yet: try again when one is in reach",
+                  "no host has heard of a recovery of %s: if a receiver has made one, try again "
+                  "when that is in reach",
                   o->name);
     else
         answer(o);
