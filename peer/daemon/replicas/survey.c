@@ -538,6 +538,20 @@ static void add_members(struct survey *s)
     s->has_trails = false;
 }
 
+/* A trail that ends at a silent host may be older than its guest's removal. */
+static bool is_outdated_trail(const struct survey *s, const struct roster_row *row)
+{
+    const struct replication *of = replicas_of_env(s->d, &s->env);
+    const struct replica *r;
+
+    if (!of || !row->in_transit)
+        return false;
+    LIST_FOREACH (r, &of->replicas, link)
+        if (r->gone_since && vi_id_equal(&r->guest, &row->is.id))
+            return true;
+    return false;
+}
+
 static void take_roster(struct survey *s, const struct roster *roster)
 {
     s->has_trails = !roster->unasked;
@@ -548,7 +562,8 @@ static void take_roster(struct survey *s, const struct roster *roster)
         const struct vi_id *host = &roster->host[row->host].id;
         struct replica_guest guest = {.uuid = row->is.id};
 
-        if (!vi_id_equal(&row->is.env, &s->env) || !strcmp(row->is.state, ROSTER_RESTORING))
+        if (!vi_id_equal(&row->is.env, &s->env) || !strcmp(row->is.state, ROSTER_RESTORING) ||
+            is_outdated_trail(s, row))
             continue;
         snprintf(guest.name, sizeof guest.name, "%s", row->is.name);
         vi_text_make_printable(guest.name);
