@@ -563,20 +563,17 @@ def source_peer_killed():
 @fact
 @follows(source_peer_killed)
 def destination_host_killed():
-    """the destination's whole host dies after RESTORED: the guest isn't doubled, status says what is known"""
+    """the destination's whole host dies after RESTORED: the guest runs again at its source, which says why"""
     restart(h2)
     restart(h1, "handover.restored.sent:stop")  # host1 is the destination: the guest is at host2 now
     wait_for("it reports", lambda: reported(h2, "f"))
     h2.sh("(setsid violin migrate f host1 >/root/migrate.log 2>&1 &) </dev/null >/dev/null 2>&1")
     wait_for("the fault struck", lambda: fault_struck(h1))
     h1.kill()
-    assert running("f") == [], "it runs although the other host may have it"
-    of_f = lambda s: [(s, w) for w in s["warnings"] if w.startswith("f ") and "host1" in w]
-    status, said = wait_for("status says so", lambda: of_f(h2.json("status")), 120)[0]  # until it goes on
-    assert status["handovers"]["active"] + status["handovers"]["undecided"] == 1, status
-    assert said in h2.violin("status")
     # No GO was given, so it may go on here, and does, without waiting for the dead host.
     wait_for("it goes on at the source", lambda: running("f") == ["host2"])
+    said = "the destination is absent"
+    wait_for("the source says why", lambda: said in h2.violin("handover list"))
     wait_for("the dead host is known for dead", lambda: [m["state"] for m in h2.json("members") if m["name"] == "host1"] == ["dead"], 240)
     h1.boot()
     h1.wait_ready()
