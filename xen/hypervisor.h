@@ -399,6 +399,26 @@ struct hv_view {
     "it has no screen: only an HVM guest with `vnc`, or a guest with `vfb`, has one"
 #define HV_VIEW_SUSPENDED "it is suspended"
 
+/* A guest whose memory is in a file on this host (xen/saved/README.md). */
+struct hv_saved {
+    struct vi_id uuid;
+    bool incoming;         /* store_saved has written it, and own_saved hasn't followed yet */
+    uint64_t file_bytes;   /* what it takes of the host's space */
+    uint64_t stream_bytes; /* what send_saved writes */
+    /* The guest as it was listed; zeros if the file's head is damaged. A restore takes memory_kb
+     * and extra_kb of the host. */
+    uint64_t memory_kb, extra_kb;
+    struct hv_cpu cpu;
+    uint32_t tsc_khz;
+};
+
+struct hv_saving {
+    uint64_t free_bytes; /* that more files may take */
+    /* How much of guests' memory this host saves and restores in a second: as measured, or a
+     * cautious guess until then. Never 0. */
+    uint64_t save_kb_s, restore_kb_s;
+};
+
 /* Callbacks with an operation's result. err is 0 or a vi_err; detail is a sentence for people
  * and never NULL. */
 typedef void hv_done(void *arg, int err, const char *detail);
@@ -423,6 +443,8 @@ typedef void hv_file_done(void *arg, int err, const char *detail, const char *te
 /* If err is 0, fd is a stream socket that belongs to the callee, and position is where a console's
  * output begins on it. */
 typedef void hv_view_done(void *arg, int err, const char *detail, int fd, uint64_t position);
+typedef void hv_saved_done(void *arg, int err, const struct hv_saved *saved, unsigned n,
+                           const struct hv_saving *host);
 typedef void hv_on_event(void *arg, const struct hv_event *ev);
 
 struct hypervisor;
@@ -520,6 +542,41 @@ struct hypervisor_ops {
      * VI_EUNSUPPORTED: it has no screen. */
     int (*view)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                 const struct hv_view *view, hv_view_done *done, void *arg);
+
+    /* Saved guests. The agent builds these operations of the others (xen/saved/), so only `remote`
+     * has them. All but list_saved answer VI_EAGAIN while another of them has the same guest. */
+
+    /* Suspends a running or parked guest, writes its memory to a file durably, and destroys its
+     * domain. After a failure it runs on, and no file is left. VI_EFULL: the space lacks.
+     * VI_EUNSUPPORTED: it can't migrate, or has a writable disk that isn't HV_DISK_MOVABLE. The
+     * operation goes on if the peer ends. If the agent ends, the next one finishes or undoes it. */
+    int (*save)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
+                void *arg);
+    /* As `restore`, from the guest's file, which is removed durably before `done`. d is what
+     * `create` would get. Only its UUID, names, `kept` and environments count; the rest is as it
+     * was saved. After a failure the file stays. VI_ENOTFOUND: there is none. VI_EPROTO: it is
+     * damaged. VI_EEXPIRED: the guest's disks have changed. Any other error may pass, as VI_EFULL
+     * for memory. A guest that is started in another way loses its file at `unpause`. */
+    int (*restore_saved)(struct hypervisor *h, const struct hv_description *d,
+                         hv_restore_done *done, void *arg);
+    /* Removes the guest's file durably. It is no error if there is none. */
+    int (*discard_saved)(struct hypervisor *h, const struct vi_id *uuid, hv_done *done, void *arg);
+    /* The complete files, at most HV_GUESTS_MAX. A guest is in this list before its domain goes. */
+    int (*list_saved)(struct hypervisor *h, hv_saved_done *done, void *arg);
+    /* The next four migrate a saved guest, in the places of describe, suspend, restore and unpause.
+     * The first two fail as restore_saved does, and send_saved keeps the file. */
+    int (*describe_saved)(struct hypervisor *h, const struct vi_id *uuid, hv_describe_done *done,
+                          void *arg);
+    int (*send_saved)(struct hypervisor *h, const struct vi_id *uuid, int fd, hv_done *done,
+                      void *arg);
+    /* `saved` is from the source's list, and exactly its stream_bytes are read. The stream is
+     * checked at the restore, as every migration's is. VI_EEXIST: the guest has a file here. */
+    int (*store_saved)(struct hypervisor *h, const struct hv_description *d,
+                       const struct hv_saved *saved, int fd, hv_done *done, void *arg);
+    /* Ties an incoming file to the guest's disks, which must be true copies by now. Only then can
+     * it be restored. May be repeated. */
+    int (*own_saved)(struct hypervisor *h, const struct vi_id *uuid, hv_done *done, void *arg);
+
     /* Waits until what a paused guest has written to its shared disks has left this host. Only the
      * agent's fence asks for that, so `remote` has NULL. */
     int (*flush)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
