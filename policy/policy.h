@@ -14,7 +14,6 @@
 #include "policy/place.h"
 #include "policy/plan.h"
 #include "policy/sleep/sleep.h"
-#include "policy/turns/turns.h"
 #include "policy/waits.h"
 
 #endif

@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "policy/policy.h"
+#include "policy/turns/turns.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -35,6 +35,7 @@
 #include "peer/base/clock.h"
 #include "peer/common/keeper/keeper.h"
 #include "policy/policy.h"
+#include "policy/turns/request.h"
 #include "xen/disks/disk.h"
 #include "xen/hypervisor.h"
 

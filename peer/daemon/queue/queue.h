@@ -4,6 +4,7 @@
 #define PEER_QUEUE_QUEUE_H
 
 #include "peer/daemon/envmove/envmove.h"
+#include "policy/turns/turns.h"
 
 /* queue.c */
 /* forward: passes a call on to the representative. */

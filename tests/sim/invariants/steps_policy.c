@@ -6,6 +6,7 @@
 
 #include "peer/daemon/provision/core.h"
 #include "policy/policy.h"
+#include "policy/turns/turns.h"
 #include "tests/sim/engine/tools.h"
 #include "tests/sim/invariants/invariants.h"
 

@@ -4,6 +4,7 @@
 
 #include "peer/daemon/net/call.h"
 #include "peer/daemon/federation/record.h"
+#include "policy/turns/turns.h"
 #include "tests/sim/host/host.h"
 #include "tests/sim/host/member.h"
 #include "tests/sim/peers/violin.h"

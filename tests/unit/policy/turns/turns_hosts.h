@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "policy/policy.h"
+#include "policy/turns/turns.h"
 #include "tests/sim/engine/tools.h"
 #include "tests/unit/unit.h"
 

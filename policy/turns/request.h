@@ -1,0 +1,72 @@
+/* The request for a job's turn, and its answer. Those who make and start nodes need no more of the
+ * queue than this. */
+#ifndef POLICY_TURNS_REQUEST_H
+#define POLICY_TURNS_REQUEST_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "peer/base/id.h"
+
+#define TURN_NODES 64  /* of a job that is placed or moved as a whole */
+#define TURN_VCPUS 128 /* of such a node */
+#define TURN_TAG   8   /* bytes of a host's id that stand for it in a place */
+
+#define TURN_RUN_TIME_MAX (365 * 24 * 3600) /* seconds */
+
+/* How many nodes each host has or gets. */
+struct turn_place {
+    unsigned n;
+    struct turn_seats {
+        uint8_t host[TURN_TAG];
+        unsigned nodes;
+    } on[TURN_NODES];
+};
+/* Counts one more node on that host, unless the place has TURN_NODES other hosts. */
+void turn_place_add(struct turn_place *p, const struct vi_id *host);
+unsigned turn_place_nodes_on(const struct turn_place *p, const struct vi_id *host);
+
+enum turn_wish_kind { TURN_WISH_NONE, TURN_WISH_MAKE, TURN_WISH_START, TURN_WISH_MOVE };
+
+struct turn_request {
+    enum turn_wish_kind kind;
+    /* The same for each repetition. A new one begins the wait for a place anew. */
+    uint64_t attempt;
+    bool was_refused; /* by the domain that the last attempt has got */
+    uint32_t waited_s;
+    /* Of the nodes that are to come. */
+    unsigned nodes, vcpus;
+    uint64_t kb;
+    unsigned apart;      /* of those nodes, that a `spread` rule keeps on different hosts */
+    struct vi_id domain; /* in which they must be; zero: any, or this one if it runs here */
+    /* START. The asker migrates them to their place, unless they stay. */
+    struct turn_place at;
+    bool stays;
+    uint64_t disk_kb;
+};
+
+/* Why a job doesn't run, or never will. The numbers are sent. */
+enum turn_why {
+    TURN_WHY_NONE,
+    TURN_WHY_UNANSWERED, /* by the representative, so far */
+    TURN_WHY_JOBS,       /* other jobs have the CPUs */
+    TURN_WHY_GUESTS,     /* guests without a `run-time` have them */
+    TURN_WHY_MEMORY,
+    TURN_WHY_LIMITS, /* of the lender */
+    TURN_WHY_TOO_MANY_CPUS,
+    TURN_WHY_TOO_MUCH_MEMORY,
+    TURN_WHY_TOO_MANY_HOSTS,
+    TURN_WHY_CHANGED, /* other nodes have started or stopped, so a start must be described anew */
+    TURN_WHY_LENDER,  /* it is a visitor, and the lender's own jobs come first */
+    TURN_WHYS
+};
+
+struct turn_verdict {
+    enum { TURN_MUST_WAIT, TURN_NEVER_FITS, TURN_HAS_COME } is;
+    enum turn_why why;
+    uint32_t until_s;    /* that it is expected to wait; 0: not known */
+    struct vi_id domain; /* of its place; zero: this one */
+    struct turn_place place;
+};
+
+#endif
