@@ -66,11 +66,6 @@ violin() {
     ssh -n -F "$(dirname "$0")/ssh_config" violin "$@"
 }
 
-# From [DAYS-][HOURS:]MINUTES:SECONDS.
-minutes() {
-    echo "$1" | awk -F '[-:]' '{ print (NF > 3) * $1 * 1440 + (NF > 2) * $(NF - 2) * 60 + $(NF - 1) + ($NF > 0) }'
-}
-
 # The connection may break while the nodes wait, and the hosts may be busy.
 start() {
     until violin start "$@" || ! sinfo -h -n "$1" -o %t | grep -q '#'; do
@@ -90,7 +85,7 @@ resume)
     # Each job's nodes start by themselves, since all of them together might never fit.
     squeue -h -t CONFIGURING -w "$1" -o '%N %l' | {
         while read -r nodes limit; do
-            start "$nodes" --run-time "$(minutes "$limit")m" &
+            start "$nodes" --run-time "$limit" &
         done
         wait
     }

@@ -106,7 +106,7 @@ int cli_env_options(struct envfile *f, const struct args *a)
         const char *key = strcmp(o->name, "append") ? o->name : "command-line";
         bool is_setting = o->at != offsetof(struct args, timeout);
         const char *value = is_setting ? cli_option_text(a, o) : NULL;
-        if (value && envfile_set(f, key, value, why, sizeof why))
+        if (value && envfile_set_option(f, key, value, why, sizeof why))
             return cli_usage("%s", why);
     }
     return envfile_set(f, "name", a->arg[0], why, sizeof why) ? cli_usage("%s", why) : CLI_OK;
@@ -117,7 +117,7 @@ bool cli_env_run_time(struct envfile *f, const struct args *a)
     char why[200];
 
     envfile_defaults(f);
-    if (!a->run_time || !envfile_set(f, "run-time", a->run_time, why, sizeof why))
+    if (!a->run_time || !envfile_set_option(f, "run-time", a->run_time, why, sizeof why))
         return true;
     cli_usage("%s", why);
     return false;
@@ -371,9 +371,10 @@ static const struct cli_option create_options[] = {
         "The environment's part of a CPU that is short, compared with others; the default is 100."),
     CLI_VALUE("priority", 'p', "N", priority,
               "0 to 100; the default is 50. When a host is short, lower priorities give way."),
-    CLI_VALUE("run-time", 0, "TIME", run_time,
-              "Make it a job that needs about this long, like 20m or 2h. It waits for its turn on "
-              "whole CPUs: see `violin queue`."),
+    CLI_VALUE(
+        "run-time", 0, "TIME", run_time,
+        "Make it a job that needs about this long, like 20m or 02:00:00. It waits for its turn on "
+        "whole CPUs: see `violin queue`."),
     CLI_FLAG("strict", 'x', strict, "Let guests send only with their own MAC and IP addresses."),
     CLI_VALUE("allow", 0, "DOMAIN", listed,
               "Allow it in this other domain, and make its guests there if this one lacks the "
@@ -440,9 +441,9 @@ static const struct cli_option create_options[] = {
              "Never run two of the guests on one host, now and later; at most 16 guests."),
     {0}};
 static const struct cli_option start_options[] = {
-    CLI_VALUE(
-        "run-time", 0, "TIME", run_time,
-        "First set its `run-time`, like 20m or 2h, which stays. With 0, it is no job any more."),
+    CLI_VALUE("run-time", 0, "TIME", run_time,
+              "First set its `run-time`, like 20m or 02:00:00, which stays. With 0, it is no job "
+              "any more."),
     {0}};
 static const struct cli_option stop_options[] = {
     CLI_FLAG("force", 'F', force, "Destroy guests that do not power off within 60 s."), {0}};

@@ -3,7 +3,9 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
@@ -239,6 +241,47 @@ static int set_pause(const struct key *k, const char *value, uint64_t *ms)
     return 0;
 }
 
+/* Reads MINUTES:SECONDS, HOURS:MINUTES:SECONDS or DAYS-HOURS[:MINUTES[:SECONDS]], as Slurm does.
+ * Returns false for any other text, and also for a bare number. */
+static bool read_slurm_time(const char *text, uint64_t *s)
+{
+    enum { DAYS, HOURS, MINUTES, SECONDS, FIELDS, DIGITS_MAX = 9 };
+    static const uint64_t unit_s[FIELDS] = {86400, 3600, 60, 1};
+    bool has_days = text[strspn(text, "0123456789")] == '-';
+    uint64_t field[FIELDS];
+    unsigned n = 0;
+
+    for (;; text++) {
+        size_t digits = strspn(text, "0123456789");
+        if (!digits || digits > DIGITS_MAX || n == (has_days ? FIELDS : FIELDS - HOURS))
+            return false;
+        field[n++] = strtoull(text, NULL, 10);
+        text += digits;
+        if (*text != (has_days && n == 1 ? '-' : ':'))
+            break;
+    }
+    if (*text || n == 1)
+        return false;
+
+    *s = 0;
+    for (unsigned i = 0; i < n; i++)
+        *s += field[i] * unit_s[has_days ? i : FIELDS - n + i];
+    return true;
+}
+
+static int set_run_time(const struct key *k, const char *value, uint64_t *out)
+{
+    bool is_endless = !strcasecmp(value, "UNLIMITED") || !strcasecmp(value, "INFINITE");
+    uint64_t s = k->most;
+
+    if (!is_endless && !read_slurm_time(value, &s) && quantity(k, value, &s) != CONFIG_NUMBER)
+        return VI_EINVAL;
+    if (s > k->most)
+        return VI_EINVAL;
+    *out = s;
+    return 0;
+}
+
 static const struct key *find_key(const char *name, char *why, size_t cap)
 {
     struct nearest n = nearest_to(name);
@@ -269,7 +312,6 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
     case WHOLE:
     case SPEED:
     case PERIOD:
-    case RUN_TIME:
     case MEMORY: return quantity(k, value, (uint64_t *)(void *)at) ? VI_EINVAL : 0;
     case YESNO:
         if (config_yes(value) < 0)
@@ -282,6 +324,7 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
         *(uint64_t *)(void *)at = (uint64_t)config_yes(value);
         return 0;
     case PAUSE: return set_pause(k, value, (uint64_t *)(void *)at);
+    case RUN_TIME: return set_run_time(k, value, (uint64_t *)(void *)at);
     case HEAD: return set_head(f, value);
     case WORD: return config_word(k->words, value, at, ENVFILE_TEXT) ? 0 : VI_EINVAL;
     case CLOUD: return envfile_copy(&f->cloud, value) ? 0 : VI_EINVAL;
@@ -307,7 +350,7 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
         [NAMES] = "a shorter list",
         [SPEED] = "0 to 100000 MiB/s",
         [PERIOD] = "a time from 5s to 7d",
-        [RUN_TIME] = "a time like 20m or 2h, at most 365d, or 0 for none",
+        [RUN_TIME] = "a time like 20m, 02:00:00 or 1-12:00:00, at most 365d, or 0 for none",
         [CLOUD] = "an image, or an image and a size like debian:20G"};
     const struct key *k = find_key(key, why, cap);
     char range[80];
@@ -335,6 +378,20 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
         snprintf(range, sizeof range, "%s", allowed[k->kind]);
     return vi_fail(VI_EINVAL, why, cap, "`%.40s` is not allowed for `%s`: use %s", value, key,
                    range);
+}
+
+int envfile_set_option(struct envfile *f, const char *key, const char *value, char *why, size_t cap)
+{
+    bool has_unit;
+    double n;
+
+    if (!strcmp(key, "run-time") && config_number(value, "s", &has_unit, &n) == CONFIG_NUMBER &&
+        !has_unit && n > 0)
+        return vi_fail(VI_EINVAL, why, cap,
+                       "`--run-time %.20s` has no unit: write `%.20sm` for minutes, or `%.20ss` "
+                       "for seconds",
+                       value, value, value);
+    return envfile_set(f, key, value, why, cap);
 }
 
 static bool has_writable_disk(const struct envfile *f)

@@ -131,6 +131,10 @@ bool envfile_copy(struct envfile_disk *d, const char *text);
  * with a sentence in why.
  */
 int envfile_set(struct envfile *f, const char *key, const char *value, char *why, size_t cap);
+/* Sets a value from the command line. There a `run-time` needs a unit, since Slurm's users mean
+ * minutes by a bare number, and others seconds. */
+int envfile_set_option(struct envfile *f, const char *key, const char *value, char *why,
+                       size_t cap);
 bool envfile_protects(const struct envfile *f);
 /* Where the file has this key; 0: nowhere. */
 unsigned envfile_line(const struct envfile *f, const char *key);

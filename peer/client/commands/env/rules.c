@@ -102,8 +102,9 @@ static const struct cli_option options[] = {
 static const struct cli_option priority_options[] = {
     CLI_VALUE("shares", 's', "N", shares,
               "Its weight when a host's CPUs are short, from 1 to 10000; at first it is 100."),
-    CLI_VALUE("run-time", 0, "TIME", run_time,
-              "Make it a job that needs about this long, like 20m or 2h. With 0, it is none."),
+    CLI_VALUE(
+        "run-time", 0, "TIME", run_time,
+        "Make it a job that needs about this long, like 20m or 02:00:00. With 0, it is none."),
     {0}};
 
 const struct cli_command cli_env_rules_commands[] = {

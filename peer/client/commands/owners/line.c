@@ -9,7 +9,7 @@
 #include "peer/base/err.h"
 
 #define DIGITS  "0123456789"
-#define PLAIN   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-+" DIGITS
+#define PLAIN   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-+:" DIGITS
 #define LISTING (1U << OWNER_START | 1U << OWNER_STOP | 1U << OWNER_REBOOT)
 #define BETWEEN " \t\r\n=,"
 

@@ -34,6 +34,8 @@ static void test_lists_as_slurm_writes_them(void **state)
     assert_string_equal(l.arg[4], "job-7");
     assert_string_equal(l.arg[7], "10");
     assert_string_equal(l.run_time, "2h");
+    assert_true(owner_line_parse(&l, "start --run-time=1-12:00:00"));
+    assert_string_equal(l.run_time, "1-12:00:00");
     assert_true(owner_line_parse(&l, "snapshot 1 1-3") && l.n_args == 2);
 }
 
