@@ -258,14 +258,12 @@ long-xen-adapt:
 long-xen:
 	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-pause check-xen-pv check-xen-operate check-xen-disks check-xen-survive check-xen-domains || exit 1; done
 
-# The paper's experiments under every system, on virtual time: text, build/scenarios/{index.html,report.json}.
+# The paper's experiments under every system, on virtual time: a table, and build/scenarios/report.json.
 .PHONY: scenarios
 EXPERIMENTS := $(patsubst %,tests/sim/experiments/%.adapt,s1 s2 s3 overhead-8 overhead-4 overhead-2 overhead-1)
 scenarios: need $(BUILD)/violin-sim
 	$(Q)mkdir -p $(BUILD)/scenarios
-	$(Q)$(BUILD)/violin-sim adapt $(EXPERIMENTS) --seeds $(or $(SEEDS),10) \
-	    --json $(BUILD)/scenarios/report.json --html $(BUILD)/scenarios/index.html
-	@echo $(BUILD)/scenarios/index.html $(BUILD)/scenarios/report.json
+	$(Q)$(BUILD)/violin-sim adapt $(EXPERIMENTS) --seeds $(or $(SEEDS),10) --json $(BUILD)/scenarios/report.json
 
 demo: need-demo
 	$(Q)$(if $(Q),deploy/progress.sh) $(MAKE) all
@@ -294,7 +292,7 @@ check-tsan: need
 tsan-built: need
 	$(Q)$(MAKE) $(TSAN) all $(BUILD)/tsan/libsim.a
 # ASan's mlock(), which test_resident is about, does nothing. The others are long simulations of cores that shorter ones run, too.
-NOT_ASAN  := %/test_resident $(if $(WHOLE),,%/policy/handover/test_model %/sim/test_scale %/sim/test_scenario %/trace %/twice)
+NOT_ASAN  := %/test_resident $(if $(WHOLE),,%/policy/handover/test_model %/sim/test_scale %/trace %/twice)
 ASAN_UNIT := $(filter-out $(NOT_ASAN),$(UNIT))
 ASAN_SIMS := $(filter-out $(NOT_ASAN),$(SIMS))
 # The simulators play a few seeds, and no pairs of faults. The weeks begin with a seed that check-sim hasn't played.

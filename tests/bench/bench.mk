@@ -3,13 +3,12 @@
 BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/bench_*.py))
 .PHONY: bench $(BENCHES)
 bench: $(BENCHES)
-$(filter-out bench-boot bench-pool bench-replica bench-migrate bench-adapt bench-downtime bench-tunnels bench-mpi bench-turns,$(BENCHES)): $(BUILD)/violin-sim
+$(filter-out bench-boot bench-replica bench-migrate bench-adapt bench-downtime bench-tunnels bench-mpi bench-turns,$(BENCHES)): $(BUILD)/violin-sim
 $(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
 bench-disk: need-xen $(BUILD)/tests/copy_cost
 bench-downtime: need-xen
-bench-pool: need-disk-faults $(BUILD)/tests/action_probe
 bench-replica: need-disk-faults need-replica $(BUILD)/tests/action_probe
 bench-sleep: $(BUILD)/tests/nights
 bench-turns: $(BUILD)/tests/turns_cost

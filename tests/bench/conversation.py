@@ -20,7 +20,7 @@ while True:
 """
 CLIENT = f"""
 import signal, socket, sys, time
-message, pause, answers = bytes(int(sys.argv[2])), float(sys.argv[3]), []
+message, answers = bytes(int(sys.argv[2])), []
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 s = socket.create_connection((sys.argv[1], {PORT}))
 s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -30,8 +30,6 @@ try:
         s.sendall(message)
         s.recv(len(message), socket.MSG_WAITALL)
         answers.append(time.monotonic())
-        if pause:
-            time.sleep(pause)
 finally:
     print(*answers, time.monotonic())
 """
@@ -43,9 +41,8 @@ def serve(lab: Lab, ns: str) -> None:
 
 
 class Conversation:
-    def __init__(self, lab: Lab, ns: str, ip: str, size: int, pause: float = 0) -> None:
-        self.client = lab.spawn(ns, sys.executable, "-S", "-c", CLIENT, ip, size, pause,
-                                stdout=subprocess.PIPE, bufsize=0)
+    def __init__(self, lab: Lab, ns: str, ip: str, size: int) -> None:
+        self.client = lab.spawn(ns, sys.executable, "-S", "-c", CLIENT, ip, size, stdout=subprocess.PIPE, bufsize=0)
         self.client.stdout.readline()
 
     def waits(self) -> list[float]:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A guest that moves round three hosts with the real program, pinged all the time: found at once, also when it says
-nothing, and in one place only. tests/bench/bench_move.py measures the same at length."""
+nothing, and in one place only."""
 import os, signal, subprocess, sys, time
 
 from harness import main, test

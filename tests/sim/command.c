@@ -84,12 +84,3 @@ char *command_read(const char *path, size_t most, size_t *len)
         fclose(f);
     return text;
 }
-
-bool command_written(const char *path, FILE *f, int err)
-{
-    if (!f || fclose(f))
-        err = -1;
-    if (err)
-        fprintf(stderr, "violin-sim: %s can't be written: %s\n", path, strerror(errno));
-    return !err;
-}

@@ -7,7 +7,6 @@
 
 #include "peer/base/clock.h"
 
-int command_run(int argc, char **argv);
 int command_soak(int argc, char **argv);
 int command_adapt(int argc, char **argv);
 int command_scale(int argc, char **argv);
@@ -34,7 +33,5 @@ int command_options(int argc, char **argv, const struct command_option *options,
 int command_usage(const char *command, const struct command_option *options);
 /* Returns up to most + 1 bytes of a file or of "-", to be freed. NULL: it has said why not. */
 char *command_read(const char *path, size_t most, size_t *len);
-/* Closes a file, whose writer has returned err. False: it has said what went wrong. */
-bool command_written(const char *path, FILE *f, int err);
 
 #endif

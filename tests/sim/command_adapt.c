@@ -1,6 +1,7 @@
 /* violin-sim adapt: experiments played under the systems that are compared. */
 #include "tests/sim/command.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +12,7 @@
 #define FILES 32
 
 struct options {
-    const char *file[FILES], *json, *html;
+    const char *file[FILES], *json;
     unsigned files, seeds;
     uint64_t first;
     bool events, play[PW_SYSTEMS];
@@ -46,7 +47,6 @@ static bool read_options(int argc, char **argv, struct options *o)
         {"--events", .flag = &o->events},
         {"--aloud", .flag = &aloud},
         {"--json", .text = &o->json, .shown = "OUT"},
-        {"--html", .text = &o->html, .shown = "OUT"},
         {"--systems", .text = &systems, .shown = "reference,violin-modelled,violin-turns,…"},
         {"--seed", .seed = &o->first, .shown = "FIRST"},
         {"--seeds", .whole = &o->seeds, .least = 1, .most = PR_SEEDS},
@@ -93,12 +93,16 @@ static void play(const struct options *o, struct pr_case *c)
     }
 }
 
-static bool write_file(const char *path, const struct pr_case *cases, unsigned n,
-                       int (*fn)(const struct pr_case *cases, unsigned n, FILE *out))
+static bool write_json(const char *path, const struct pr_case *cases, unsigned n)
 {
     FILE *f = fopen(path, "w");
+    int err = f ? pr_json(cases, n, f) : -1;
 
-    return command_written(path, f, f ? fn(cases, n, f) : -1);
+    if (!f || fclose(f))
+        err = -1;
+    if (err)
+        fprintf(stderr, "violin-sim: %s can't be written: %s\n", path, strerror(errno));
+    return !err;
 }
 
 int command_adapt(int argc, char **argv)
@@ -112,9 +116,7 @@ int command_adapt(int argc, char **argv)
     cases = zeroed(o.files, sizeof *cases);
     for (unsigned k = 0; k < o.files && (ok = read_case(o.file[k], &cases[k])); k++)
         play(&o, &cases[k]);
-    ok = ok && !pr_text(cases, o.files, stdout) &&
-         (!o.json || write_file(o.json, cases, o.files, pr_json)) &&
-         (!o.html || write_file(o.html, cases, o.files, pr_html));
+    ok = ok && !pr_text(cases, o.files, stdout) && (!o.json || write_json(o.json, cases, o.files));
     for (unsigned k = 0; k < o.files; k++) {
         for (unsigned sys = 0; sys < PW_SYSTEMS; sys++)
             for (unsigned i = 0; i < cases[k].n[sys]; i++)

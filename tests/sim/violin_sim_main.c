@@ -46,8 +46,7 @@ int main(int argc, char **argv)
     static const struct {
         const char *name, *what;
         int (*run)(int argc, char **argv);
-    } commands[] = {{"run", "plays a scenario of the membership", command_run},
-                    {"soak", "plays random faults, seed after seed", command_soak},
+    } commands[] = {{"soak", "plays random faults, seed after seed", command_soak},
                     {"adapt", "plays experiments of the policy", command_adapt},
                     {"scale", "plays many peers, some of whose hosts get hot", command_scale},
                     {"trace", "plays a day of CPU use under a balancer", command_trace},

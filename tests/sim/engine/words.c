@@ -125,11 +125,6 @@ double words_quantity(struct words *w, const struct words_unit *units, double le
     return words_pass(w, v >= least && v <= most, expected) ? v : least;
 }
 
-double words_real(struct words *w, double least, double most, const char *expected)
-{
-    return words_quantity(w, plain, least, most, expected);
-}
-
 unsigned words_whole(struct words *w, unsigned least, unsigned most, const char *expected)
 {
     double v = quantity_of(words_peek(w), plain);
@@ -143,21 +138,13 @@ double words_share(struct words *w)
     return words_quantity(w, percent, 0, 100, "a share such as 2%") / 100;
 }
 
-bool words_time_of(const char *s, vi_time *out)
-{
-    double v = quantity_of(s, times);
-    bool good = v >= 0 && v <= (double)TIME_MAX;
-
-    *out = good ? (vi_time)(v + .5) : 0;
-    return good;
-}
-
 vi_time words_time(struct words *w)
 {
-    vi_time t;
+    double v = quantity_of(words_peek(w), times);
+    bool good = v >= 0 && v <= (double)TIME_MAX;
 
-    words_pass(w, words_time_of(words_peek(w), &t), "a time such as 500ms, 20s, 5m (240h at most)");
-    return t;
+    return words_pass(w, good, "a time such as 500ms, 20s, 5m (240h at most)") ? (vi_time)(v + .5)
+                                                                               : 0;
 }
 
 /* ---- lines ---- */

@@ -54,7 +54,6 @@ void words_need(struct words *w, const char *word);
 bool words_either(struct words *w, const char *first, const char *second);
 double words_quantity(struct words *w, const struct words_unit *units, double least, double most,
                       const char *expected);
-double words_real(struct words *w, double least, double most, const char *expected);
 unsigned words_whole(struct words *w, unsigned least, unsigned most, const char *expected);
 double words_share(struct words *w); /* 0 … 1 */
 vi_time words_time(struct words *w);
@@ -63,7 +62,5 @@ bool words_text(const struct words *w, unsigned from, char *out, size_t cap);
 
 /* Digits with at most one point; *end is behind them. At most 1e12. */
 bool words_number(const char *s, const char **end, double *out);
-/* False: it is no time, or more than 24 h. */
-bool words_time_of(const char *s, vi_time *out);
 
 #endif

@@ -221,7 +221,9 @@ static void sum_up(const struct pr_case *c, enum pw_system system, unsigned f, u
     out->median = (v[(out->n - 1) / 2] + v[out->n / 2]) / 2;
 }
 
-bool pr_metric(const struct pr_case *c, enum pw_system system, unsigned k, struct pr_metric *out)
+/* Sets `out` to the k-th metric of a system in a case. Returns false if there is none. */
+static bool pr_metric(const struct pr_case *c, enum pw_system system, unsigned k,
+                      struct pr_metric *out)
 {
     unsigned kind = kind_of(c) | (sites_differ(&c->s) ? WHERE_SITES_DIFFER : 0);
 
@@ -241,7 +243,8 @@ bool pr_metric(const struct pr_case *c, enum pw_system system, unsigned k, struc
     return false;
 }
 
-const struct pw_quote *pr_quote(const struct pr_case *c, const char *metric)
+/* Returns what the paper says of that metric, or NULL. */
+static const struct pw_quote *pr_quote(const struct pr_case *c, const char *metric)
 {
     for (unsigned q = 0; q < c->s.n_quotes; q++)
         if (!strcmp(c->s.quote[q].metric, metric))

@@ -1,5 +1,4 @@
-/* What came of scenarios under several systems: as text, as JSON in the benchmarks' format, as one
- * HTML page with pictures in it. */
+/* What came of scenarios under several systems: as text, and as JSON in the benchmarks' format. */
 #ifndef TESTS_SIM_POLICY_REPORT_H
 #define TESTS_SIM_POLICY_REPORT_H
 
@@ -26,16 +25,9 @@ struct pr_metric {
  * ("V1>D2"), it ended ("V1."), died ("V1!"). Cut off where there is no room. */
 void pr_order(const struct pw_world *w, char *out, size_t cap);
 
-/* The k-th of what is told of a system in a case; false: there is none. Sets out. */
-bool pr_metric(const struct pr_case *c, enum pw_system system, unsigned k, struct pr_metric *out);
-
-/* What the paper says of that metric; NULL: nothing. */
-const struct pw_quote *pr_quote(const struct pr_case *c, const char *metric);
-
 /* All return 0, or -1 when out can't be written. */
 int pr_text(const struct pr_case *cases, unsigned n, FILE *out);
 int pr_json(const struct pr_case *cases, unsigned n, FILE *out);
-int pr_html(const struct pr_case *cases, unsigned n, FILE *out);
 /* Every event of a run, one a line. */
 int pr_events(const struct pw_run *r, FILE *out);
 

@@ -27,6 +27,14 @@ static const struct world_net rough = {.delay_min = VI_MSEC,
                                        .reorder = .05,
                                        .reorder_delay = 150 * VI_MSEC};
 
+static bool declared_dead[64]; /* by any peer, since the case began */
+
+static void notice(void *arg, unsigned at, unsigned about, const struct gossip_effect *fx)
+{
+    (void)arg, (void)at;
+    declared_dead[about] |= fx->change == GOSSIP_DOWN;
+}
+
 static void run(struct peers *p, vi_time t)
 {
     world_run_for(peers_world(p), t);
@@ -133,6 +141,53 @@ static bool stalls(struct peers *p, unsigned n, struct vi_rng *r)
     world_mute(peers_world(p), who, false);
     CHECK(settle(p, 60 * VI_SEC), "deaf one isn't back");
     return true;
+}
+
+/* Runs for `span`. By then, only the last `faulty` of the `n` peers may have been declared dead. */
+static bool spares_healthy(struct peers *p, unsigned n, unsigned faulty, vi_time span)
+{
+    run(p, span);
+    for (unsigned k = 0; k < n - faulty; k++)
+        CHECK(!declared_dead[k], "%u is healthy, and was removed", k);
+    return true;
+}
+
+/* Two peers receive nothing for 20 s of every 40 (Rapid, USENIX ATC 2018, section 7). */
+static bool flapping(struct peers *p, unsigned n, struct vi_rng *r)
+{
+    (void)r;
+    for (unsigned half = 0; half < 10; half++) {
+        for (unsigned k = n - 2; k < n; k++)
+            world_node_loss(peers_world(p), k, half % 2 ? 0 : 1, 0);
+        if (!spares_healthy(p, n, 2, 20 * VI_SEC))
+            return false;
+    }
+    CHECK(settle(p, 30 * VI_SEC), "the flapping ones aren't back");
+    return true;
+}
+
+/* The link of one peer loses four datagrams of five, both ways. */
+static bool lossy_link(struct peers *p, unsigned n, struct vi_rng *r)
+{
+    (void)r;
+    world_node_loss(peers_world(p), n - 1, .8, .8);
+    run(p, 60 * VI_SEC);
+    world_node_loss(peers_world(p), n - 1, 0, 0);
+    CHECK(settle(p, 60 * VI_SEC), "the one behind a lossy link isn't back");
+    return spares_healthy(p, n, 1, 10 * VI_SEC);
+}
+
+/* The sockets of four peers hang for a while (Lifeguard, section V). */
+static bool blocked(struct peers *p, unsigned n, struct vi_rng *r)
+{
+    (void)r;
+    for (unsigned k = n - 4; k < n; k++)
+        world_block(peers_world(p), k, true);
+    run(p, 8 * VI_SEC);
+    for (unsigned k = n - 4; k < n; k++)
+        world_block(peers_world(p), k, false);
+    CHECK(settle(p, 30 * VI_SEC), "the blocked ones aren't back");
+    return spares_healthy(p, n, 4, 10 * VI_SEC);
 }
 
 static bool leaving(struct peers *p, unsigned n, struct vi_rng *r)
@@ -404,6 +459,9 @@ static const struct gossip_case {
     {"lonely", lonely, &good, 0},
     {"mortal", mortal, &rough, 60 * VI_SEC},
     {"many", many, &rough, 60 * VI_SEC},
+    {"flapping", flapping, &good, 30 * VI_SEC},
+    {"lossy-link", lossy_link, &rough, 60 * VI_SEC},
+    {"blocked", blocked, &good, 30 * VI_SEC},
 };
 
 static bool form(struct peers *p, vi_time most)
@@ -415,10 +473,16 @@ static bool form(struct peers *p, vi_time most)
 
 static uint64_t play_case(unsigned seed, const struct gossip_case *c)
 {
-    struct peers_config cfg = {
-        .seed = seed, .n = 16 + seed % 9, .net = *c->net, .crypto = seed % 10 == 0, .tune = tune};
+    struct peers_config cfg = {.seed = seed,
+                               .n = 16 + seed % 9,
+                               .net = *c->net,
+                               .crypto = seed % 10 == 0,
+                               .tune = tune,
+                               .notice = notice};
     struct peers *p = peers_new(&cfg);
     struct world *w = peers_world(p);
+
+    memset(declared_dead, 0, sizeof declared_dead);
     bool ok =
         (!c->formed || form(p, c->formed)) && c->play(p, cfg.n, world_rng(w)) && sane(p, cfg.n);
     uint64_t hash = world_hash(w);

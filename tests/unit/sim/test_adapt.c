@@ -419,12 +419,6 @@ static void reports_are_whole(void **state)
     assert_true(json_array_size(json_object_get(j, "rows")) > 30);
     json_decref(j);
     free(text);
-    text = written(&c, pr_html);
-    assert_non_null(strstr(text, "</html>"));
-    assert_null(strstr(text, "http:")); /* nothing from elsewhere */
-    assert_null(strstr(text, "src="));
-    assert_null(strstr(text, "nan"));
-    free(text);
     text = written(&c, pr_text);
     assert_non_null(strstr(text, "average_reduction_pct"));
     assert_non_null(strstr(text, "violin-modelled"));
