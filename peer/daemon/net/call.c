@@ -4,7 +4,11 @@
  * Of a long body, that datagram has the first part, and ends with the whole size and a ticket. The
  * receiver fetches the other parts in batches, so it sets the pace and repairs losses. It sends
  * [2, ticket, first, has], where `has` is a byte for each part from `first` on, and gets
- * [3, ticket, number, part] for each byte that is 0. An empty `has` says that the body is whole. */
+ * [3, ticket, number, part] for each byte that is 0. An empty `has` says that the body is whole.
+ *
+ * The last part of a batch tells that the others have come or are lost. If it is late, the receiver
+ * asks for that part alone, like TCP's tail loss probe. So a slow link doesn't carry a batch twice,
+ * and a short queue costs a few round trips, after which the batches fit it. */
 #include "peer/daemon/net/call.h"
 
 #include <stdlib.h>
@@ -26,6 +30,7 @@
  * crowd gossip and witnesses out of the socket's buffer. */
 #define BATCH_MOST  64U
 #define BATCH_LEAST 4U
+#define WAIT_LEAST  (20 * VI_MSEC)                  /* for the next part */
 #define HELD_IDLE   ((CALL_TRIES + 2) * CALL_RETRY) /* by then the asker has given up */
 #define HELD_COST   (64U << 10) /* of a smaller body, so that their number is bounded, too */
 
@@ -64,7 +69,13 @@ struct body {
 
     uint8_t *has;     /* a byte for each part; NULL: this host sends it */
     unsigned missing; /* parts */
-    unsigned last_of_batch, tries;
+    unsigned window;  /* parts that the path has lately carried at once */
+    struct {
+        unsigned size, arrived, last;
+        bool was_probed;
+        vi_time asked;
+    } batch;
+    vi_time wait; /* for the next part: two round trips, and doubled after each probe */
     vi_time again;
 
     uint8_t bytes[];
@@ -223,25 +234,51 @@ static unsigned size_of_batch(const struct calls *c)
     return (unsigned)vi_greater(BATCH_MOST / arriving, BATCH_LEAST);
 }
 
+/* Asks for the missing parts from `first` to the last of the batch. */
+static void send_fetch(struct calls *c, vi_time now, struct body *b, unsigned first)
+{
+    b->again = now + b->wait;
+    send_message(c, &b->peer,
+                 &(struct message){FETCH, b->head.ticket, first, b->has + first,
+                                   .len = b->batch.last + 1 - first});
+}
+
 /* Asks for the first parts that are missing. */
 static void fetch_batch(struct calls *c, vi_time now, struct body *b)
 {
-    unsigned first = 0, wanted = size_of_batch(c);
+    unsigned first = 0, most = (unsigned)vi_lesser(size_of_batch(c), b->window);
 
     VI_ASSERT(b->missing > 0);
     while (b->has[first])
         first++;
-    for (unsigned i = first; wanted && i < count_parts(&b->head) && i - first < PART; i++)
-        if (!b->has[i]) {
-            b->last_of_batch = i;
-            wanted--;
-        }
 
-    b->tries++;
-    b->again = now + CALL_RETRY;
-    send_message(c, &b->peer,
-                 &(struct message){FETCH, b->head.ticket, first, b->has + first,
-                                   .len = b->last_of_batch + 1 - first});
+    memset(&b->batch, 0, sizeof b->batch);
+    b->batch.asked = now;
+    for (unsigned i = first; b->batch.size < most && i < count_parts(&b->head) && i - first < PART;
+         i++)
+        if (!b->has[i]) {
+            b->batch.last = i;
+            b->batch.size++;
+        }
+    send_fetch(c, now, b, first);
+}
+
+static void probe_tail(struct calls *c, vi_time now, struct body *b)
+{
+    VI_ASSERT(!b->has[b->batch.last]);
+    b->batch.was_probed = true;
+    b->wait = vi_earlier(2 * b->wait, CALL_RETRY);
+    send_fetch(c, now, b, b->batch.last);
+}
+
+/* A queue that overflows drops the end of a batch. Losses in the middle are taken for chance. */
+static void adapt_window(struct body *b)
+{
+    bool has_overflowed = b->batch.was_probed && b->batch.arrived < b->batch.size;
+    uint64_t window = has_overflowed ? vi_greater(b->batch.arrived - 1, b->batch.size / 2)
+                                     : b->window + b->window / 8 + 1;
+
+    b->window = (unsigned)vi_lesser(vi_greater(window, BATCH_LEAST), BATCH_MOST);
 }
 
 /* NULL: there is no room. */
@@ -255,6 +292,8 @@ static struct body *fetch_body(struct calls *c, vi_time now, const struct vi_id 
     b->has = b->bytes + head->size;
     b->has[0] = true;
     b->missing = count_parts(head) - 1;
+    b->window = BATCH_MOST;
+    b->wait = CALL_RETRY;
     fetch_batch(c, now, b);
     return b;
 }
@@ -269,13 +308,16 @@ static bool take_part(struct calls *c, vi_time now, struct body *b, const struct
     memcpy(b->bytes + (size_t)number * PART, m->body, m->len);
     b->has[number] = true;
     b->missing--;
-    b->tries = 0;
     b->used = now;
-    b->again = b->missing ? now + CALL_RETRY : VI_NEVER;
+    if (b->batch.arrived++ == 0)
+        b->wait = vi_earlier(2 * (now - b->batch.asked) + WAIT_LEAST, CALL_RETRY);
+    b->again = b->missing ? now + b->wait : VI_NEVER;
 
     /* What came before the batch's last part and is still missing has probably been lost. */
-    if (b->missing && number == b->last_of_batch)
+    if (b->missing && number == b->batch.last) {
+        adapt_window(b);
         fetch_batch(c, now, b);
+    }
     return !b->missing;
 }
 
@@ -482,7 +524,8 @@ void calls_tick(struct calls *c, vi_time now)
             tick_call(c, now, o);
 
     for (struct body *b = LIST_FIRST(&c->bodies), *next; b; b = next) {
-        bool is_over = now >= end_of_body(b) || (b->again <= now && b->tries >= CALL_TRIES);
+        bool is_silent = b->again <= now && now - b->used >= CALL_TRIES * CALL_RETRY;
+        bool is_over = now >= end_of_body(b) || is_silent;
 
         next = LIST_NEXT(b, link);
         if (is_over && b->call)
@@ -490,7 +533,7 @@ void calls_tick(struct calls *c, vi_time now)
         else if (is_over)
             body_free(b);
         else if (b->again <= now)
-            fetch_batch(c, now, b);
+            probe_tail(c, now, b);
     }
 }
 

@@ -34,6 +34,9 @@ static struct {
     vi_time now, jitter;
     unsigned loss_pct, repeat_pct, put_off, answered;
     bool all_are_members, askers_are_deaf;
+    /* Each host sends through a link of this speed, with a queue of so many datagrams. */
+    unsigned mbit_s, queue, sent;
+    vi_time busy_until[HOSTS];
     struct calls *calls[HOSTS];
     struct vi_id id[HOSTS];
     unsigned n, most_in_flight;
@@ -61,18 +64,32 @@ static void check(const uint8_t *b, size_t from, size_t len)
             fail_msg("byte %zu of %zu is wrong", i, len);
 }
 
+/* Returns when the datagram has left the host's link, or VI_NEVER if the queue is full. */
+static vi_time pass_link(unsigned host, size_t len)
+{
+    vi_time begins = w.busy_until[host] > w.now ? w.busy_until[host] : w.now;
+
+    if (!w.mbit_s)
+        return w.now;
+    if (begins - w.now > w.queue * 8 * DATAGRAM / w.mbit_s)
+        return VI_NEVER;
+    w.sent++;
+    return w.busy_until[host] = begins + 8 * (vi_time)len / w.mbit_s;
+}
+
 static void send_datagram(void *arg, const struct vi_id *to, const uint8_t *data, size_t len)
 {
     unsigned copies = 1U + (vi_rng_below(&w.rng, 100) < w.repeat_pct);
+    vi_time left = pass_link(((const struct vi_id *)arg)->b[0], len);
 
     assert_true(len <= DATAGRAM);
-    if (w.askers_are_deaf && to->b[0] != ANSWERER)
+    if (left == VI_NEVER || (w.askers_are_deaf && to->b[0] != ANSWERER))
         return;
     while (copies-- && vi_rng_below(&w.rng, 100) >= w.loss_pct) {
         struct datagram *d = &w.flying[w.n++];
 
         assert_true(w.n < IN_FLIGHT);
-        d->at = w.now + DELAY + vi_rng_below(&w.rng, (uint32_t)w.jitter + 1);
+        d->at = left + DELAY + vi_rng_below(&w.rng, (uint32_t)w.jitter + 1);
         d->from = ((const struct vi_id *)arg)->b[0];
         d->to = to->b[0];
         d->len = len;
@@ -260,6 +277,44 @@ static void test_bodies_that_arrive_together_share_the_batch(void **unused)
     close_world();
 }
 
+/* Returns the virtual time that so many answers of 256 kB take together. */
+static vi_time fetch_over_link(unsigned mbit_s, unsigned queue, unsigned calls)
+{
+    enum { PARTS = 256 };
+    struct result r[8];
+    vi_time last = 0;
+
+    open_world(5);
+    w.mbit_s = mbit_s;
+    w.queue = queue;
+    for (unsigned i = 0; i < calls; i++)
+        ask(1, HEAD_BYTES, PARTS * CALL_BODY_MAX, &r[i]);
+    run_until(VI_NEVER);
+
+    for (unsigned i = 0; i < calls; i++) {
+        if (r[i].n != 1 || r[i].err)
+            fail_msg("%u Mbit/s, a queue of %u: call %u failed", mbit_s, queue, i);
+        last = r[i].at > last ? r[i].at : last;
+    }
+    /* The links carry hardly a part twice. The rest are the fetches. */
+    assert_true(w.sent <= calls * PARTS * 3 / 2);
+    close_world();
+    return last;
+}
+
+static void test_batches_fit_the_queue_and_the_speed(void **unused)
+{
+    (void)unused;
+    assert_true(fetch_over_link(10, 50, 1) < 2 * fetch_over_link(10, 1000, 1));
+    assert_true(fetch_over_link(100, 10, 1) < 3 * VI_SEC);
+    assert_true(fetch_over_link(1, 1000, 4) < 10 * VI_SEC);
+    for (unsigned queue = 3; queue < 200; queue *= 2) {
+        fetch_over_link(1, queue, 2);
+        fetch_over_link(20, queue, 8);
+        fetch_over_link(1000, queue, 1);
+    }
+}
+
 /* Askers want answers and never fetch them. A held answer isn't made again when its question is
  * repeated, so the repetitions count those that found no room. */
 static unsigned count_held(bool members, unsigned hosts, unsigned each)
@@ -293,6 +348,7 @@ int main(void)
         cmocka_unit_test(test_sizes_at_the_bounds),
         cmocka_unit_test(test_loss_and_reordering),
         cmocka_unit_test(test_bodies_that_arrive_together_share_the_batch),
+        cmocka_unit_test(test_batches_fit_the_queue_and_the_speed),
         cmocka_unit_test(test_each_asker_has_a_share),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
