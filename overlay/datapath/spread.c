@@ -1,9 +1,13 @@
 /* See spread.h. */
 #include "overlay/datapath/spread.h"
 
+#include <math.h>
+
 #include "peer/base/assert.h"
 
 #define SUSPECT 4            /* lost probes more than chance explains */
+#define HORIZON 200.0        /* probes after which one has faded: SUSPECT of them are 2 % */
+#define CLEARED 5            /* losses that must fail to come before a lossy port is used again */
 #define WATCHED (2 * VI_SEC) /* between the probes of a lossy port */
 
 void spread_reset(struct spread *s, unsigned n)
@@ -66,23 +70,46 @@ unsigned spread_asker(const struct spread *s, uint32_t id)
     return SPREAD_MAIN;
 }
 
-static unsigned losses(const struct spread *s, unsigned port)
+static void count_probe(struct spread_loss *l, bool is_lost)
 {
-    return (unsigned)__builtin_popcount(s->port[port].lost);
+    l->probes += 1 - l->probes / HORIZON;
+    l->lost += is_lost - l->lost / HORIZON;
+    l->latest = l->latest << 1 | is_lost;
+    l->in_a_row = is_lost ? 0 : l->in_a_row + 1;
+    if (is_lost)
+        l->rate = l->lost / l->probes;
 }
 
 /* What the best quarter of the working ports lose at most. All share that, as on a full link, and
  * answers that are lost or late. */
-static unsigned usual_losses(const struct spread *s)
+static double usual_losses(const struct spread *s)
 {
-    unsigned quarter = ((unsigned)__builtin_popcount(s->working) + 3) / 4, most = 0;
+    unsigned quarter = ((unsigned)__builtin_popcount(s->working) + 3) / 4;
+    double usual = s->working ? HORIZON : 0;
 
-    for (;; most++) {
+    for (unsigned i = 1; i <= s->n; i++) {
+        double most = s->port[i].loss.lost;
         unsigned n = 0;
-        for (unsigned i = 1; i <= s->n; i++)
-            n += s->working & spread_bit(i) && losses(s, i) <= most;
-        if (n >= quarter)
-            return most;
+
+        for (unsigned k = 1; k <= s->n; k++)
+            n += s->working & spread_bit(k) && s->port[k].loss.lost <= most;
+        if (n >= quarter && most < usual)
+            usual = most;
+    }
+    return usual;
+}
+
+static void judge_loss(struct spread *s, unsigned port)
+{
+    struct spread_loss *l = &s->port[port].loss;
+    double usual = usual_losses(s);
+
+    if (!(s->lossy & spread_bit(port))) {
+        if (l->lost >= 2 * usual + SUSPECT)
+            s->lossy |= spread_bit(port);
+    } else if (l->lost <= usual + 1 || l->in_a_row * l->rate >= CLEARED) {
+        s->lossy &= ~spread_bit(port);
+        l->lost = usual; /* else the old losses would condemn it again */
     }
 }
 
@@ -90,28 +117,31 @@ void spread_answered(struct spread *s, vi_time now, unsigned port, bool unchange
 {
     VI_ASSERT(port != SPREAD_MAIN && port <= s->n);
     struct spread_port *p = &s->port[port];
-    uint32_t bit = spread_bit(port), lost = p->lost;
+    uint32_t bit = spread_bit(port);
 
     for (unsigned i = 1; i < p->tries; i++)
-        lost = lost << 1 | 1;
-    *p = (struct spread_port){.lost = lost << 1};
+        count_probe(&p->loss, true);
+    count_probe(&p->loss, false);
+    *p = (struct spread_port){.loss = p->loss};
 
-    unsigned usual = usual_losses(s);
-    bool is_lossy =
-        s->lossy & bit ? losses(s, port) > usual + 1 : losses(s, port) >= 2 * usual + SUSPECT;
-    s->lossy = is_lossy ? s->lossy | bit : s->lossy & ~bit;
+    judge_loss(s, port);
+    bool is_lossy = s->lossy & bit;
     s->working = unchanged && !is_lossy ? s->working | bit : s->working & ~bit;
     p->at = now + (!unchanged ? SPREAD_RARELY : is_lossy ? WATCHED : SPREAD_CONFIRM);
 }
 
+/* The latest probes show a sudden loss sooner than the fading counts. */
 unsigned spread_loss_pct(const struct spread *s)
 {
-    unsigned most = 0;
+    double most = 0;
 
-    for (unsigned i = 1; i <= s->n; i++)
-        if (s->lossy & spread_bit(i) && losses(s, i) > most)
-            most = losses(s, i);
-    return 100 * most / SPREAD_HISTORY;
+    for (unsigned i = 1; i <= s->n; i++) {
+        const struct spread_loss *l = &s->port[i].loss;
+
+        if (s->lossy & spread_bit(i))
+            most = fmax(most, fmax(l->rate, __builtin_popcount(l->latest) / 32.0));
+    }
+    return (unsigned)ceil(100 * most);
 }
 
 vi_time spread_deadline(const struct spread *s, vi_time now)

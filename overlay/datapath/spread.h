@@ -7,8 +7,8 @@
  *
  * A port is used once its probe has arrived with address and port unchanged, which rules out NATs.
  * While flows use it, it is probed again and again. After SPREAD_TRIES probes without an answer its
- * flows take other ports, or the main one. They also leave a port that loses many more probes than
- * the others, until it has stopped that. */
+ * flows take other ports, or the main one. They also leave a port that loses over 2 % more probes
+ * than the others, until it has stopped that. */
 #ifndef OVERLAY_SPREAD_H
 #define OVERLAY_SPREAD_H
 
@@ -20,7 +20,6 @@
 #define SPREAD_TRIES   4
 #define SPREAD_RETRY   VI_SEC /* for a port that has failed; it doubles */
 #define SPREAD_RARELY  (32 * VI_SEC)
-#define SPREAD_HISTORY 32 /* probes of a port whose loss is counted */
 
 /* Sets of ports have one bit for each. */
 static inline uint32_t spread_bit(unsigned port)
@@ -39,7 +38,12 @@ struct spread {
         unsigned tries;
         vi_time at; /* no probe is sent before */
         vi_time rest;
-        uint32_t lost; /* a bit for each probe up to the latest answer, which is the lowest */
+        struct spread_loss {
+            double probes, lost; /* counts in which old probes fade */
+            uint32_t latest;     /* a bit for each of the latest probes, set if it was lost */
+            unsigned in_a_row;   /* answers since the last loss */
+            double rate;         /* at the last loss */
+        } loss;
     } port[DATAPATH_PORTS + 1];
 };
 

@@ -106,7 +106,14 @@ static void write_row(struct daemon *d, struct vi_writer *w, const struct row *r
     char why[160];
     bool known = mesh_path_find(mesh_io_core(d->mesh), &r->id, &p), loss = p.probes >= PROBES_FEW;
     bool retry = p.kind == MESH_PATH_RELAYED && p.retry != VI_NEVER && p.retry > now;
+    struct datapath_path frames;
+    bool has_lossy_ports =
+        d->datapath && datapath_path(d->datapath, &r->id, &frames) && frames.lossy_ports;
+
     why_text(d, &p, known, why, sizeof why);
+    if (has_lossy_ports && !why[0])
+        snprintf(why, sizeof why, "frames avoid %u source port%s, which lost up to %u %%",
+                 frames.lossy_ports, frames.lossy_ports == 1 ? "" : "s", frames.loss_pct);
     vi_open_map(w);
     put_id(w, "id", &r->id);
     put_text(w, "name", r->name);
@@ -121,6 +128,8 @@ static void write_row(struct daemon *d, struct vi_writer *w, const struct row *r
         put_number(w, "rtt_ms", (double)((p.rtt + 9) / 10) / 100);
     if (loss)
         put_number(w, "loss_pct", 100.0 * p.lost / p.probes);
+    if (has_lossy_ports)
+        put_uint(w, "port_loss_pct", frames.loss_pct);
     if (p.since)
         put_number(w, "since_s", (double)(now - p.since) / 1e6);
     put_text_if_any(w, "why", why);

@@ -103,6 +103,24 @@ static void a_lossy_link_is_left_until_it_is_well(void **state)
     assert_true(__builtin_popcount(s.working) >= DATAPATH_PORTS * 3 / 4);
 }
 
+static void a_slight_loss_is_left_too(void **state)
+{
+    (void)state;
+    play(VI_HOUR, ALL, ALL, true);
+    play_lossy(2 * VI_MIN, ODD, 10);
+    assert_int_equal(s.working, ALL & ~ODD);
+    assert_in_range(spread_loss_pct(&s), 5, 30);
+
+    play(30 * VI_MIN, ALL, ALL, true);
+    assert_int_equal(s.working, ALL);
+    play_lossy(10 * VI_MIN, spread_bit(7), 3);
+    assert_int_equal(s.lossy, spread_bit(7));
+
+    play(30 * VI_MIN, ALL, ALL, true);
+    play_lossy(VI_HOUR, ALL, 1);
+    assert_true(__builtin_popcount(s.lossy) <= 1);
+}
+
 static void behind_a_nat_or_a_firewall_none_is_used(void **state)
 {
     const unsigned rarely = DATAPATH_PORTS * (VI_HOUR / SPREAD_RARELY + 6);
@@ -257,6 +275,7 @@ int main(void)
         cmocka_unit_test_setup(a_dead_link_loses_all_its_ports_and_gets_them_back, begin),
         cmocka_unit_test_setup(some_lost_probes_change_nothing, begin),
         cmocka_unit_test_setup(a_lossy_link_is_left_until_it_is_well, begin),
+        cmocka_unit_test_setup(a_slight_loss_is_left_too, begin),
         cmocka_unit_test_setup(behind_a_nat_or_a_firewall_none_is_used, begin),
         cmocka_unit_test_setup(an_answer_from_the_former_path_counts_for_nothing, begin),
         cmocka_unit_test_setup(only_the_flows_of_a_dead_port_move, begin),
