@@ -13,7 +13,8 @@
  * to COMPLETING, COMPLETE is written to disk, and then GO may come. The disks' copy here is the
  * true one from OWNED on. If the handover is given up before that, the copy is removed.
  *
- * Of a guest that is off, only the record comes. It is stored where another guest is unpaused. */
+ * Of a guest that is off, only the record comes, and the file if it is saved. The record is stored
+ * where another guest is unpaused. */
 #include <stdio.h>
 #include <string.h>
 
@@ -307,7 +308,7 @@ void dest_message(struct handovers *s, vi_time now, struct handover *h, const st
         break;
     case MSG_RENEW: renewed(s, now, h); break;
     case MSG_SYNCED:
-        if (h->guest.off)
+        if (!handover_has_memory(&h->guest))
             synced_off(s, now, h);
         else if (h->guest.n_disks)
             synced(s, now, h);

@@ -263,8 +263,9 @@ static uint64_t next_epoch(const struct handovers *s, const struct handover_even
 static int start(struct handovers *s, vi_time now, const struct handover_event *ev)
 {
     struct handover *h;
-    if (ev->guest->description_len > HANDOVER_DESCRIPTION || ev->guest->n_macs > TRANSFER_MACS ||
-        !handover_disks_ok(ev->guest) || vi_id_equal(&ev->peer, &s->cfg.self))
+    if (ev->guest->description_len + ev->guest->saved_len > HANDOVER_DESCRIPTION ||
+        ev->guest->n_macs > TRANSFER_MACS || !handover_disks_ok(ev->guest) ||
+        vi_id_equal(&ev->peer, &s->cfg.self))
         return VI_EINVAL;
     if (handover_has_guest(s, &ev->guest->uuid))
         return VI_EEXIST;
@@ -537,7 +538,7 @@ static int on_handover(struct handovers *s, vi_time now, struct handover *h,
             h->guest.wanted_kb = ev->kb;
         break;
     case HANDOVER_EV_ARRIVING:
-        if (h->state == HANDOVER_DEST_READY && !h->guest.off) {
+        if (h->state == HANDOVER_DEST_READY && handover_has_memory(&h->guest)) {
             handover_enter(s, now, h, HANDOVER_DEST_RESTORING, NULL);
             handover_hv(s, h, HANDOVER_OP_RESTORE);
             handover_fault(s, "handover.stream.arriving");
@@ -672,7 +673,7 @@ bool handover_expects_stream(const struct handovers *s, const struct vi_id *id,
                              const struct vi_id *peer)
 {
     struct handover_view v;
-    return handover_find(s, id, &v) && !v.guest->off && is_ready_for(s, id, peer);
+    return handover_find(s, id, &v) && handover_has_memory(v.guest) && is_ready_for(s, id, peer);
 }
 
 static bool is_arriving(const struct handover *h)

@@ -24,6 +24,7 @@
 #define HANDOVER_WHY         160
 #define HANDOVER_OPTIONS     160
 #define HANDOVER_WISH        160
+#define HANDOVER_SAVED       320
 /* most disks that migrate with a guest; a guest with more can't migrate */
 #define HANDOVER_DISKS       16
 #define HANDOVER_SECTORS_MAX ((uint64_t)1 << 40) /* a disk's size: 512 TiB */
@@ -149,7 +150,16 @@ struct handover_guest {
     struct handover_disk disks[HANDOVER_DISKS];
     size_t description_len;
     uint8_t description[HANDOVER_DESCRIPTION];
+    /* A guest that is off may have its memory in a file, which the caller describes here. SUSPEND
+     * then sends that file, and RESTORE stores it. */
+    size_t saved_len;
+    uint8_t saved[HANDOVER_SAVED];
 };
+
+static inline bool handover_has_memory(const struct handover_guest *g)
+{
+    return !g->off || g->saved_len;
+}
 
 /* What the hypervisor knows about a guest's UUID. */
 struct handover_domain {

@@ -14,7 +14,8 @@
  * and COMPLETE leads to CHECKING. If this is given up, the mirror ends before the guest is
  * resumed.
  *
- * A guest that is off has nothing to suspend, resume or destroy. SYNCED stands for its stream. */
+ * A guest that is off has nothing to suspend, resume or destroy. SYNCED stands for its stream,
+ * unless it is saved. */
 #include <stdio.h>
 #include <string.h>
 
@@ -416,7 +417,7 @@ static void suspended_here(struct handovers *s, vi_time now, struct handover *h)
         handover_hv(s, h, HANDOVER_OP_FINISH);
     } else if (h->restored_seen)
         check(s, now, h);
-    else if (h->guest.off)
+    else if (!handover_has_memory(&h->guest))
         handover_send(s, h, MSG_SYNCED);
 }
 
@@ -458,10 +459,10 @@ void source_persisted(struct handovers *s, vi_time now, struct handover *h)
         /* The destination needs this when the stream comes. The first message may have been lost,
          * or be outdated. */
         handover_send(s, h, MSG_MEMORY);
-        if (h->guest.off)
-            handover_persist(s, h, HANDOVER_SOURCE_SUSPENDED);
-        else
+        if (handover_has_memory(&h->guest))
             handover_hv(s, h, HANDOVER_OP_SUSPEND);
+        else
+            handover_persist(s, h, HANDOVER_SOURCE_SUSPENDED);
         break;
     case HANDOVER_SOURCE_SUSPENDED:
         handover_fault(s, "handover.suspended.journalled");
@@ -714,7 +715,7 @@ void source_tick(struct handovers *s, vi_time now, struct handover *h)
         else if (now >= h->until)
             source_abort(s, now, h, "the destination does not say that it has the guest");
         else
-            handover_send(s, h, h->guest.off ? MSG_SYNCED : MSG_RENEW);
+            handover_send(s, h, handover_has_memory(&h->guest) ? MSG_RENEW : MSG_SYNCED);
         break;
     case HANDOVER_SOURCE_MIRRORING:
         if (now >= h->until)

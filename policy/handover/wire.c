@@ -125,6 +125,7 @@ static const struct codec offer_codec = CODEC(message, OFFER_MAX, F_TUPLE(
     F_STRUCT(message, guest, guest_codec),
     F_STRUCT(message, guest, wishing_disks_codec),
     F_OPTIONAL(F_UINT(message, guest.off, HANDOVER_STARTS)),
+    F_OPTIONAL(F_BIN(message, guest.saved, guest.saved_len)),
     F_LATER));
 
 static const struct codec trial_codec = CODEC(handover_guest, OFFER_MAX, F_TUPLE(
@@ -171,7 +172,8 @@ static const struct codec record_codec = CODEC(record, CODEC_UNBOUNDED, F_TUPLE(
     F_WHEN(record, version, IS(VERSION_MEMORY) | IS(VERSION_WISHES),
         F_CUSTOM(record, is.guest, write_memory, read_memory),
         F_BOOL(record, is.compares),
-        F_UINT(record, is.came_kb, MOST_KB))));
+        F_UINT(record, is.came_kb, MOST_KB)),
+    F_OPTIONAL(F_BIN(record, is.guest.saved, is.guest.saved_len))));
 /* clang-format on */
 
 static const char *fault_name(enum msg m)
@@ -300,7 +302,8 @@ int handover_offer_decode(struct message *m, const struct vi_id *id, const uint8
 
     m->kind = MSG_OFFER;
     m->id = *id;
-    return handover_disks_ok(&m->guest) ? 0 : VI_EPROTO;
+    bool runs_and_is_saved = !m->guest.off && m->guest.saved_len;
+    return handover_disks_ok(&m->guest) && !runs_and_is_saved ? 0 : VI_EPROTO;
 }
 
 int handover_guest_encode(const struct handover_guest *g, uint8_t *out, size_t cap)

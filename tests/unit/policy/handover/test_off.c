@@ -151,6 +151,68 @@ static void it_is_stored_again_if_it_comes_back(void **state)
     assert_int_equal(state_of(0, 1), HANDOVER_SOURCE_ABORTED);
 }
 
+static void to_the_saved_file(void)
+{
+    struct vi_id h = handover_id(1);
+
+    guest.off = HANDOVER_STAYS_OFF;
+    guest.domid = 0;
+    guest.saved_len = 3;
+    memcpy(guest.saved, "abc", 3);
+    assert_int_equal(begin(1), 0);
+    pass(0, 1); /* PART */
+    assert_memory_equal(last[HANDOVER_FX_ADMIT].guest->saved, "abc", 3);
+    tell(1, HANDOVER_EV_ADMITTED, 0);
+    pass(1, 0); /* RESERVE */
+    pass(0, 1); /* MEMORY, ACCEPT */
+    written(1);
+    assert_true(handover_expects_stream(core[1], &h, &id[0]));
+    pass(1, 0); /* READY */
+    written(0);
+    asked(0, HANDOVER_OP_SUSPEND);
+
+    /* The source has sent all, but its word isn't enough. */
+    tell(0, HANDOVER_EV_HV, 0);
+    written(0);
+    wait_for(0, 5 * VI_SEC);
+    pass(0, 1);
+    assert_int_equal(state_of(1, 1), HANDOVER_DEST_READY);
+    tell(1, HANDOVER_EV_ARRIVING, 0);
+    asked(1, HANDOVER_OP_RESTORE);
+}
+
+static void a_saved_guest_is_given_away_only_after_its_file(void **state)
+{
+    (void)state;
+    to_the_saved_file();
+    tell(1, HANDOVER_EV_HV, 0);
+    written(1);
+    pass(1, 0); /* RESTORED */
+    finds_nothing(0);
+    written(0);
+    pass(0, 1); /* GO */
+    finds_nothing(1);
+    written(1);
+
+    reboot(1);
+    assert_int_equal(last[HANDOVER_FX_ACTIVATE].guest->saved_len, 3);
+    asked(1, HANDOVER_OP_KEEP);
+    to_the_end();
+}
+
+static void a_saved_guest_stays_if_its_file_is_not_stored(void **state)
+{
+    (void)state;
+    to_the_saved_file();
+    tell(1, HANDOVER_EV_HV, VI_EFULL);
+    written(1);
+    pass(1, 0); /* ABORTED */
+    written(0);
+    finds_nothing(0);
+    asked(0, HANDOVER_OP_KEEP);
+    assert_int_equal(last[HANDOVER_FX_HV].guest->saved_len, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -159,6 +221,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_reboot_of_its_new_host_loses_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(it_stays_if_somebody_uses_its_disk, set_up, tear_down),
         cmocka_unit_test_setup_teardown(it_is_stored_again_if_it_comes_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_saved_guest_is_given_away_only_after_its_file, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_saved_guest_stays_if_its_file_is_not_stored, set_up,
+                                        tear_down),
     };
     if (sodium_init() < 0)
         return 1;
