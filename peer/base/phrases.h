@@ -9,6 +9,7 @@
 #define PHRASE_MIGRATES         "it migrates,"
 #define PHRASE_AFTER_MIGRATION  "after its migration"
 #define PHRASE_STOP_UNCONFIRMED "its standby hasn't confirmed the stop"
+#define PHRASE_SAVED            "its memory is saved"
 #define PHRASE_UNCONFIRMED      "its standby hasn't confirmed the change"
 #define PHRASE_PLUG_UNCONFIRMED "the guest's witnesses haven't confirmed that"
 #define PHRASE_UNMANAGED        "a guest that Violin doesn't manage"

@@ -383,6 +383,7 @@ static const struct host_hooks host_hooks = {
     .restored_into = backups_restored_into,
     .check_guest_lock = envs_check_guest_lock,
     .check_env_locks = envs_check_locks,
+    .check_save = provision_check_save,
     .next_restored = next_claim,
     .copies_differ = verify_guest_differs,
     .only_receiver = replicas_only_receiver,

@@ -9,6 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/common/keeper/failed.h"
 #include "peer/common/keeper/order.h"
+#include "peer/common/keeper/saved.h"
 #include "peer/common/keeper/standalone.h"
 
 struct keeper *keeper_new(const struct vi_id *self, const struct keeper_hooks *hooks)
@@ -223,6 +224,7 @@ static void replace(struct keeper *k, struct kept_guest *g, const struct guest_r
     g->asks_domain = false;
     g->watch = (struct guest_watch){.describing = g->watch.describing};
     g->crashes = (struct guest_crashes){0};
+    g->save = (struct guest_saving){0};
     g->starting = g->wiped = g->ordered = false;
     keeper_new_start(g);
     g->again = 0;
@@ -263,7 +265,9 @@ int keeper_load(struct keeper *k, enum guest_row row, const struct vi_id *key, c
  * order instead, and counts as stopped until then. */
 static void start_if_missed(struct keeper *k, struct kept_guest *g)
 {
-    if (g->is.want == WANT_RUN && !vi_id_equal(&g->is.boot, &k->boot))
+    bool has_missed = !vi_id_equal(&g->is.boot, &k->boot) || g->is.saved.by == SAVER_SHUTDOWN;
+    bool is_held = guest_is_saved(&g->is) && guest_awaits_turn(&g->is);
+    if (g->is.want == WANT_RUN && has_missed && !is_held)
         g->starting = g->is.origin == ORIGIN_MIGRATED || g->is.begun || starts_at_boot(k, g);
 }
 
@@ -515,6 +519,7 @@ int keeper_order_start(struct keeper *k, struct kept_guest *g)
         return VI_EINVAL;
 
     g->is.want = WANT_RUN;
+    g->is.saved = keeper_saved_after(&g->is.saved, WANT_RUN);
     g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
     keeper_new_start(g);
     if (!g->ordered)
@@ -534,6 +539,7 @@ void keeper_vouch(struct kept_guest *g)
 void keeper_fail_over(struct keeper *k, struct kept_guest *g)
 {
     g->failover = FAILOVER_BUILDS;
+    g->is.saved = (struct guest_saved){0}; /* it has run elsewhere since */
     g->starting = g->is.want == WANT_RUN;
     g->cleared = true;
     g->attended = false;
@@ -562,11 +568,14 @@ static void disown_lacked_disks(struct guest_record *g)
 void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
 {
     struct kept_guest before = *g;
-    bool same = want == g->is.want || (want == WANT_STOP && g->is.want == WANT_KILL);
+    const struct guest_saved saved = keeper_saved_after(&g->is.saved, want);
+    bool same = (want == g->is.want || (want == WANT_STOP && g->is.want == WANT_KILL)) &&
+                saved.phase == g->is.saved.phase && saved.by == g->is.saved.by;
     struct guest_view v;
     keeper_view(k, &g->is.uuid, &v);
     bool must_start = want == WANT_RUN && v.known && !v.running;
-    if (g->is.want == WANT_REMOVE || (same && !must_start))
+    if (g->is.want == WANT_REMOVE || (same && !must_start) ||
+        (want == WANT_RUN && guest_awaits_turn(&g->is)))
         return;
 
     /* The next process would take a guest that has run in this boot for one that has ended. */
@@ -578,6 +587,7 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
     if (want == WANT_REMOVE)
         disown_lacked_disks(&g->is);
     g->is.want = want;
+    g->is.saved = saved;
     keeper_new_start(g);
     if (!before.attended || !before.starting)
         g->was_off = !before.starting;

@@ -73,7 +73,10 @@ enum keeper_op {
     /* Makes those of the guest's disks that aren't here. VI_EAGAIN: one is being made since an
      * earlier request. */
     KEEPER_OP_DISKS,
-    KEEPER_OP_WIPE /* removes those that are here */
+    KEEPER_OP_WIPE, /* removes those that are here */
+    KEEPER_OP_SAVE,
+    KEEPER_OP_RESTORE,   /* takes the place of CREATE for a saved guest */
+    KEEPER_OP_FIND_SAVED /* VI_ENOTFOUND: the guest has no file */
 };
 
 enum keeper_effect_kind {
@@ -107,6 +110,13 @@ struct kept_guest {
     unsigned revision;              /* grows with each change of its description */
     bool asks_domain;               /* this process awaits the outcome of is.intent */
     struct guest_settings settings; /* as its description has them */
+
+    /* saved.c */
+    struct guest_saving {
+        char failure[GUEST_WHY]; /* why its latest save has failed; "": it hasn't */
+        vi_time since;           /* when the hypervisor was first asked for that save */
+        struct vi_id job;        /* its environment's job that has last ordered a save or start */
+    } save;
 
     /* order.c */
     struct guest_turn {
@@ -239,7 +249,7 @@ void keeper_fail_over(struct keeper *k, struct kept_guest *g);
 /* It is about to be powered off, and is started when this process starts again: even if the host
  * isn't rebooted after all. */
 int keeper_start_later(struct keeper *k, struct kept_guest *g);
-/* After an error the guest's `why` has it. */
+/* After an error the guest's `why` has it. WANT_KILL and WANT_REMOVE discard its saved memory. */
 void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want);
 
 /* ---- crashes.c ---- */

@@ -57,7 +57,13 @@ static const struct codec guest_codec = CODEC(guest_record, GUEST_ROW_MAX, F_TUP
     F_UINT(guest_record, number, UINT8_MAX),
     F_BOOL(guest_record, head),
     F_CUSTOM(guest_record, disks, guest_disks_write, guest_disks_read),
-    F_OPTIONAL(F_BYTES(guest_record, recovered_on))));
+    F_OPTIONAL(F_BYTES(guest_record, recovered_on),
+            F_OPTIONAL(
+                F_UINT(guest_record, saved.phase, SAVE_RESTORED),
+                F_UINT(guest_record, saved.by, SAVER_SHUTDOWN),
+                F_UINT(guest_record, saved.fault, SAVE_OUTDATED),
+                F_ANY(guest_record, saved.kb),
+                F_ANY(guest_record, saved.at)))));
 /* clang-format on */
 
 static const struct codec *const codec_of[GUEST_ROWS] = {

@@ -43,6 +43,28 @@ enum guest_want {
     WANT_REMOVE
 };
 
+/* The numbers of the next three enums are stored. saved.h has the order of the phases. */
+enum save_phase { SAVE_NONE, SAVE_ORDERED, SAVE_DONE, SAVE_RESTORED };
+
+enum guest_saver {
+    SAVER_NONE,    /* a start has been ordered since */
+    SAVER_COMMAND, /* the guest gets WANT_STOP once it is saved */
+    SAVER_QUEUE,   /* it keeps WANT_RUN, but only keeper_restore() brings it back */
+    SAVER_SHUTDOWN /* it starts at the next boot, as if it had been running */
+};
+
+/* Why the latest restore was refused. */
+enum save_fault { SAVE_INTACT, SAVE_MISSING, SAVE_DAMAGED, SAVE_OUTDATED };
+
+/* All zeros unless the guest is saved, or being saved. */
+struct guest_saved {
+    enum save_phase phase;
+    enum guest_saver by;
+    enum save_fault fault;
+    uint64_t kb; /* the memory that it had */
+    vi_time at;  /* of the order, by the wall clock */
+};
+
 /* Only the owner may run the guest. */
 struct guest_owner {
     bool known; /* else it is this host's, and has never migrated */
@@ -86,6 +108,7 @@ struct guest_record {
     /* The host which has said that the guest was recovered from a replica; zero: none. This is the
      * original then, and starts only with an operator's yes. */
     struct vi_id recovered_on;
+    struct guest_saved saved;
 
     /* ORIGIN_MADE. job and maker are zero if it has migrated here. */
     struct vi_id job, maker;

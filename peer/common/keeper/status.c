@@ -1,5 +1,6 @@
 /* See status.h. */
 #include "peer/common/keeper/internal.h"
+#include "peer/common/keeper/saved.h"
 
 static void set(struct guest_status *s, enum guest_state state, enum guest_reason reason)
 {
@@ -83,8 +84,12 @@ struct guest_status guest_status(const struct keeper *k, const struct vi_id *gue
         set(&s, STATUS_REMOVING, g->reason);
     else if (failover && !v->running)
         set(&s, STATUS_STARTING, REASON_FAILOVER);
+    else if (g && guest_is_being_saved(&g->is))
+        set(&s, STATUS_STOPPING, REASON_SAVED);
     else if (s.start_pending && !v->running)
         set(&s, STATUS_STARTING, recorded_reason(g));
+    else if (g && guest_is_saved(&g->is) && !v->running)
+        set(&s, v->here || g->busy ? STATUS_STOPPING : STATUS_OFF, REASON_SAVED);
     else if (v->here)
         judge_domain(&s);
     else
@@ -148,7 +153,8 @@ const char *guest_reason_name(unsigned reason)
                                                      [REASON_FAILED] = "failed",
                                                      [REASON_LEFT_TO_XL] = "left-to-xl",
                                                      [REASON_START_ORDER] = "start-order",
-                                                     [REASON_RECOVERED] = "recovered"};
+                                                     [REASON_RECOVERED] = "recovered",
+                                                     [REASON_SAVED] = "saved"};
     return reason < GUEST_REASONS ? names[reason] : "unknown";
 }
 

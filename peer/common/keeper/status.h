@@ -43,6 +43,7 @@ enum guest_reason {
     REASON_LEFT_TO_XL,
     REASON_START_ORDER,
     REASON_RECOVERED,
+    REASON_SAVED,
     GUEST_REASONS
 };
 

@@ -9,6 +9,7 @@
 #include "peer/base/text.h"
 #include "peer/common/keeper/order.h"
 #include "peer/common/keeper/edited.h"
+#include "peer/common/keeper/saved.h"
 #include "peer/common/keeper/started.h"
 
 #define AGAIN         (1 * VI_SEC)    /* between two operations */
@@ -22,14 +23,6 @@
 /* While something is under way, only the hypervisor's list shows how far it is. */
 #define BUSY_EVERY  (250 * VI_MSEC)
 #define QUIET_EVERY (5 * VI_SEC)
-
-/* One guest's step. */
-struct step {
-    struct keeper *k;
-    struct kept_guest *g;
-    vi_time now, wall;
-    struct guest_view view;
-};
 
 /* ---- effects ---- */
 
@@ -49,9 +42,9 @@ const struct keeper_effect *keeper_effect(struct keeper *k)
     return queue_pop(&k->effects);
 }
 
-static void operate(const struct step *s, enum keeper_op op)
+void keeper_operate(const struct step *s, enum keeper_op op)
 {
-    bool starts = op == KEEPER_OP_CREATE || op == KEEPER_OP_RUN;
+    bool starts = op == KEEPER_OP_CREATE || op == KEEPER_OP_RESTORE || op == KEEPER_OP_RUN;
     VI_ASSERT(!starts || (keeper_owns(s->k, &s->g->is.uuid) && !s->view.migrating));
 
     struct keeper_effect *fx = push(s, KEEPER_FX_OPERATE);
@@ -65,7 +58,7 @@ static void operate(const struct step *s, enum keeper_op op)
     s->g->busy_since = s->now;
 }
 
-__attribute__((format(printf, 2, 3))) static void tell(const struct step *s, const char *fmt, ...)
+void keeper_tell(const struct step *s, const char *fmt, ...)
 {
     struct keeper_effect *fx = push(s, KEEPER_FX_TELL);
     if (!fx)
@@ -76,11 +69,13 @@ __attribute__((format(printf, 2, 3))) static void tell(const struct step *s, con
 
 /* ---- a pending edit, once the guest has no domain ---- */
 
-/* False: it can't be stored. A failover keeps all disks, since its protection has them. */
+/* False: it can't be stored. A failover keeps all disks, since its protection has them, and a saved
+ * guest comes back without its edit. */
 static bool settle_edit(const struct step *s)
 {
     struct hv_description next;
-    if (!guest_edit_is_pending(&s->g->is) || !guest_described(&s->g->is, &next))
+    if (guest_is_saved(&s->g->is) || !guest_edit_is_pending(&s->g->is) ||
+        !guest_described(&s->g->is, &next))
         return true;
 
     unsigned n_disks = next.n_disks;
@@ -93,7 +88,7 @@ static bool settle_edit(const struct step *s)
 static void build(const struct step *s)
 {
     (void)settle_edit(s); /* else it starts as edited, but with its leaving disks */
-    operate(s, KEEPER_OP_CREATE);
+    keeper_operate(s, guest_is_saved(&s->g->is) ? KEEPER_OP_RESTORE : KEEPER_OP_CREATE);
 }
 
 /* Returns whether the guest is to be built once more, without its edit. The record keeps the edit,
@@ -124,7 +119,8 @@ static void was_built(const struct step *s)
     if (!g->edit_refusal[0]) {
         guest_forget_started(&d);
     } else {
-        tell(s, "%s starts without its edit, which was refused: %s", g->is.name, g->edit_refusal);
+        keeper_tell(s, "%s starts without its edit, which was refused: %s", g->is.name,
+                    g->edit_refusal);
         (void)guest_add_fact(d.options, FACT_FELL_BACK);
     }
     (void)keeper_change(s->k, g, &(struct guest_change){GUEST_DESCRIBE, .description = &d});
@@ -159,6 +155,8 @@ static void say_what_is_slow(const struct step *s)
     struct kept_guest *g = s->g;
     if (!g->starting || keeper_fails_over(g) || !(is_made(g) || g->ordered))
         return;
+    if (g->is.saved.phase != SAVE_NONE && !s->view.awaits_memory)
+        return; /* much memory takes long */
 
     keeper_say(g, REASON_NONE,
                s->view.awaits_memory ? "other guests are still giving up memory for it"
@@ -184,12 +182,13 @@ static void leave_to_other(const struct step *s, const struct guest_found *other
     }
 
     if (other->same)
-        tell(s, "%s isn't started again here, because it is on %s", g->is.name, other->host);
+        keeper_tell(s, "%s isn't started again here, because it is on %s", g->is.name, other->host);
     else
-        tell(s,
-             "%s isn't started again here, because a guest of this name is on %s. If that is "
-             "another one, start this one with `xl create`",
-             g->is.name, other->host);
+        keeper_tell(
+            s,
+            "%s isn't started again here, because a guest of this name is on %s. If that is "
+            "another one, start this one with `xl create`",
+            g->is.name, other->host);
     (void)keeper_given(s->k, s->wall, &g->is.uuid, NULL);
     if (!other->same) {
         memcpy(g->is.namesake_on, other->host, sizeof g->is.namesake_on);
@@ -219,7 +218,7 @@ static void refuse(const struct step *s, enum run_verdict verdict, const char *w
         return;
 
     if (!s->g->ordered)
-        tell(s, "%s isn't started again: %s", s->g->is.name, why);
+        keeper_tell(s, "%s isn't started again: %s", s->g->is.name, why);
     (void)keeper_off(s->k, s->g);
 }
 
@@ -305,10 +304,10 @@ static void runs(const struct step *s)
     if (keeper_seen_running(s->k, s->g))
         s->g->again = s->now + AGAIN_LATE;
     else if (by_us && !is_made(s->g))
-        tell(s, "%s is started %s", s->g->is.name,
-             ordered           ? "by an order"
-             : s->g->crashes.n ? "again after its crash"
-                               : "again after the reboot of this host");
+        keeper_tell(s, "%s is started %s", s->g->is.name,
+                    ordered           ? "by an order"
+                    : s->g->crashes.n ? "again after its crash"
+                                      : "again after the reboot of this host");
 }
 
 static void start(const struct step *s)
@@ -333,12 +332,12 @@ static void start(const struct step *s)
             create(s);
     } else if (v->paused && has_begun(s)) {
         if (may_run(s))
-            operate(s, KEEPER_OP_RUN);
+            keeper_operate(s, KEEPER_OP_RUN);
     } else if (v->paused) {
         wait_because(s, REASON_PAUSED,
                      "somebody else is restoring it on this host, or keeps it paused");
     } else if (is_made(s->g)) { /* it has shut down and Xen preserves it, so it is made anew */
-        operate(s, KEEPER_OP_DESTROY);
+        keeper_operate(s, KEEPER_OP_DESTROY);
     }
 }
 
@@ -377,11 +376,11 @@ static void fail_over(const struct step *s)
     else if (verdict != RUN_YES)
         failover_failed(g, s->now, run_verdict_text(verdict));
     else if (g->failover == FAILOVER_BUILT && v->paused)
-        operate(s, KEEPER_OP_RUN);
+        keeper_operate(s, KEEPER_OP_RUN);
     else if (g->failover == FAILOVER_BUILT)
         failover_failed(g, s->now, "its domain has ended before it ran");
     else if (v->here) /* it may be half made, or hold memory that is older than the disks */
-        operate(s, KEEPER_OP_DESTROY);
+        keeper_operate(s, KEEPER_OP_DESTROY);
     else
         build(s);
 }
@@ -407,13 +406,13 @@ static void stop(const struct step *s)
 
     if (s->view.running) {
         s->g->is.begun = s->g->cleared = false;
-        operate(s, KEEPER_OP_SHUTDOWN);
+        keeper_operate(s, KEEPER_OP_SHUTDOWN);
         s->g->again = s->now + ASKED_TO_STOP;
     } else if (s->view.paused && !has_never_run) {
         keeper_say(s->g, REASON_PAUSED,
                    "it is paused, so it can't power off; use `xl unpause` first");
     } else if (s->view.here) {
-        operate(s, KEEPER_OP_DESTROY);
+        keeper_operate(s, KEEPER_OP_DESTROY);
     }
 }
 
@@ -435,7 +434,7 @@ static void vanish(const struct step *s)
     else if (!settle_edit(s))
         forgetting_ended(s, VI_EIO);
     else if (guest_has_disks(&s->g->is.disks) && !s->g->wiped)
-        operate(s, KEEPER_OP_WIPE);
+        keeper_operate(s, KEEPER_OP_WIPE);
     else
         forgetting_ended(s, keeper_forget(s->k, s->g));
 }
@@ -466,7 +465,7 @@ static void step(const struct step *s)
         wait_because(s, REASON_UNDECIDED, run_verdict_text(RUN_MIGRATING));
     else if (!s->view.known && s->view.age > SLOW_START && g->reason == REASON_ASKING_HOSTS)
         say_what_is_slow(s);
-    if (s->view.migrating || !s->view.known)
+    if (s->view.migrating || !s->view.known || keeper_step_saved(s))
         return;
 
     /* No domain is left that could refuse it, and a start or removal must see the outcome. */
@@ -488,14 +487,17 @@ static void step(const struct step *s)
     else if (is_made(g) && g->is.want == WANT_STOP)
         stop(s);
     else if (is_made(g) && g->is.want != WANT_RUN && here)
-        operate(s, KEEPER_OP_DESTROY);
+        keeper_operate(s, KEEPER_OP_DESTROY);
 }
 
 /* ---- time and answers ---- */
 
 static bool is_quiet(const struct keeper *k, const struct kept_guest *g)
 {
-    return !g->busy && g->is.want < WANT_KILL && !(g->starting && keeper_means_to_run(k, g));
+    bool rests = g->is.saved.phase == SAVE_NONE || g->is.saved.phase == SAVE_DONE;
+
+    return !g->busy && rests && g->is.want < WANT_KILL &&
+           !(g->starting && keeper_means_to_run(k, g));
 }
 
 /* The rest after an operation is for a guest that doesn't stay up. One that runs needs none. */
@@ -584,7 +586,7 @@ void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum 
 
     g->busy = false;
     k->due = now;
-    if (g->is.want == WANT_NOTHING)
+    if (g->is.want == WANT_NOTHING || keeper_saved_done(k, now, g, op, err, why))
         return;
 
     if (op == KEEPER_OP_CREATE && falls_back(g, err, why)) {
@@ -602,7 +604,7 @@ void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum 
         keeper_say(g, REASON_FAILED, why);
         g->lacks_vlans = err == VI_ECONSENT;
         g->again = now + (op == KEEPER_OP_WIPE || err == VI_EAGAIN ? AGAIN : AGAIN_LATE);
-        if (op == KEEPER_OP_CREATE)
+        if (op == KEEPER_OP_CREATE || op == KEEPER_OP_RESTORE)
             not_created(k, now, g, err);
     } else if (op == KEEPER_OP_CREATE) {
         g->again = now;

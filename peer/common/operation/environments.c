@@ -164,7 +164,8 @@ static void on_stopped_guests(struct operation *o, const struct operation_answer
     bool all_off = !a->err && !vi_field_items(a->is, "missing").left;
 
     for (struct vi_items g = vi_field_items(a->is, "guests"); vi_items_next(&g);)
-        all_off &= vi_field_is(g.item, "state", "off");
+        all_off &= vi_field_is(g.item, "state", "off") &&
+                   !vi_field_is(vi_field_map(g.item, "status"), "reason", "saved");
 
     if (!all_off)
         op_abandon(o, a);

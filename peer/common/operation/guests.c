@@ -6,6 +6,7 @@
 #include "peer/base/phrases.h"
 
 #define START_MAX    (3 * VI_MIN)
+#define SAVE_MAX     (60 * VI_MIN)
 #define LOCATE_EVERY (500 * VI_MSEC)
 #define GONE_MAX     VI_MIN        /* a boot loader runs before the new domain is there */
 #define CONFIRM_MAX  (20 * VI_SEC) /* for a standby to learn of a stop */
@@ -229,8 +230,39 @@ static void on_stopping(struct operation *o, const struct operation_answer *a)
                 o->subject, (int)(OPERATION_STOP_MAX / VI_SEC));
 }
 
+static bool is_saving(const struct operation *o)
+{
+    struct vi_reader order = op_read(&o->params);
+
+    return vi_field_number(order, "save") > 0 || vi_field_flag(order, "save");
+}
+
+static void on_saving(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_reader status = vi_field_map(a->is, "status");
+    const char *why = op_text(a->is, "why_not_saved");
+    if (!op_shows(o, a))
+        return;
+
+    bool is_under_way =
+        vi_field_is(status, "state", "stopping") && vi_field_is(status, "reason", "saved");
+    if ((is_under_way || vi_field_is(status, "state", "unknown")) && a->now < o->until)
+        op_soon(o);
+    else if (is_under_way)
+        op_fail(o, VI_ETIMEDOUT, "%s is still being saved", o->subject);
+    else if (vi_has_field(a->is, "saved"))
+        op_done(o);
+    else
+        op_fail(o, VI_ESTATE, "%s isn't saved: %s", o->subject,
+                why[0] ? why : "it was started or destroyed meanwhile");
+}
+
 void op_stop(struct operation *o, const struct operation_answer *a)
 {
+    if (vi_field_is(vi_field_map(a->is, "status"), "reason", "saved") && is_saving(o)) {
+        watch(o, on_saving, o->subject, SAVE_MAX);
+        return;
+    }
     if (!vi_field_flag(a->is, "undecided")) {
         vi_field_text(a->is, "uuid", o->work, sizeof o->work);
         watch(o, on_stopping, o->subject, OPERATION_STOP_MAX);
@@ -444,7 +476,7 @@ void op_recover_stop(struct operation *o, const struct operation_answer *a)
         seek(o);
     else if (!op_is_forced(o) && !(is_off && would_be_refused))
         op_repeat(o, a);
-    else if (!is_off)
+    else if (!is_off || vi_has_field(a->is, "saved"))
         op_abandon(o, a);
     else if (vi_field_flag(a->is, "unconfirmed"))
         op_look_again(o, a);

@@ -13,6 +13,7 @@
 #include "peer/daemon/envmove/internal.h"
 #include "peer/base/fail.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/host/saved.h"
 
 #define ROUND_EVERY  (2 * VI_SEC)
 #define HOSTS_MOST   512
@@ -455,10 +456,26 @@ static uint64_t sectors_of_stopped(struct daemon *d, const char *domain)
     return sectors;
 }
 
+/* A file that is still being written may take as much as its guest's memory. */
+static uint64_t sectors_of_saved(struct daemon *d, const char *domain)
+{
+    const struct kept_guest *g;
+    uint64_t sectors = 0;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
+        const struct env *e = g->is.saved.phase ? visitor_env(d, &g->is.uuid) : NULL;
+        const struct hv_saved *file = e ? host_saved_file(d, &g->is.uuid) : NULL;
+
+        if (e && !strcmp(e->def.home, domain))
+            sectors += file ? file->file_bytes / 512 : 2 * g->is.saved.kb;
+    }
+    return sectors;
+}
+
 bool quotas_disks_fit(struct daemon *d, const char *domain, const struct vi_id *guest,
                       uint64_t sectors, char *why, size_t cap)
 {
-    uint64_t has = sectors_of_stopped(d, domain);
+    uint64_t has = sectors_of_stopped(d, domain) + sectors_of_saved(d, domain);
 
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct env *e = envs_of_guest(d, g);

@@ -1,6 +1,7 @@
 /* Answers the keeper's questions, and carries out what it decides. */
 #include "peer/daemon/guests/internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +10,7 @@
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/host/saved.h"
 #include "peer/daemon/shared/shared.h"
 #include "policy/survive/survive.h"
 
@@ -54,7 +56,18 @@ static void facts(void *arg, const struct guest_record *g, struct run_facts *out
 static enum run_writers writers(void *arg, const struct guest_record *g, char *why, size_t cap)
 {
     struct hv_description desc;
-    return guest_described(g, &desc) ? shared_start_poll(arg, &desc, why, cap) : WRITERS_NONE;
+    if (!guest_described(g, &desc))
+        return WRITERS_NONE;
+
+    for (const struct hv_disk *k = desc.disks; k < desc.disks + desc.n_disks; k++) {
+        const struct kept_guest *saved =
+            k->kind == HV_DISK_MOVABLE ? host_saved_user(arg, &k->id, &g->uuid) : NULL;
+        if (saved) {
+            snprintf(why, cap, "%s is saved with its disk %s", saved->is.name, k->vdev);
+            return WRITERS_OTHER;
+        }
+    }
+    return shared_start_poll(arg, &desc, why, cap);
 }
 
 static bool restarts(void *arg)

@@ -116,8 +116,8 @@ static void seen_outside(struct daemon *d, const struct hv_guest *have)
 static bool has_just_ended(struct daemon *d, const struct kept_guest *g)
 {
     return g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_RUN &&
-           vi_id_equal(&g->is.boot, &host_machine(d)->boot_id) && !host_guest(d, &g->is.uuid) &&
-           !host_is_moving(d, &g->is.uuid);
+           g->is.saved.phase == SAVE_NONE && vi_id_equal(&g->is.boot, &host_machine(d)->boot_id) &&
+           !host_guest(d, &g->is.uuid) && !host_is_moving(d, &g->is.uuid);
 }
 
 bool guests_is_unlisted(const struct daemon *d, const struct kept_guest *g)

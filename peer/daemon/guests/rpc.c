@@ -10,6 +10,7 @@
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/guests/file_here.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/host/saved.h"
 #include "peer/daemon/host/stopped.h"
 #include "peer/daemon/guests/config.h"
 #include "peer/common/keeper/edited.h"
@@ -113,6 +114,23 @@ static bool was_ordered_off(const struct kept_guest *g)
            (g->is.origin == ORIGIN_MADE || g->watch.stopped || g->watch.stays_stopped);
 }
 
+static void write_saved(struct daemon *d, struct vi_writer *w, const struct kept_guest *g)
+{
+    const struct hv_saved *file = host_saved_file(d, &g->is.uuid);
+
+    if (g->is.saved.phase == SAVE_NONE)
+        put_text_if_any(w, "why_not_saved", g->save.failure);
+    if (!guest_is_saved(&g->is))
+        return;
+
+    put_map(w, "saved");
+    put_text_if_any(w, "by", guest_saver_name(g->is.saved.by));
+    put_number(w, "memory_mib", MIB(g->is.saved.kb));
+    if (file)
+        put_number(w, "file_mib", MIB(file->file_bytes / 1024));
+    vi_close(w);
+}
+
 static void write_fields(struct daemon *d, struct vi_writer *w, const struct meant *m)
 {
     const struct kept_guest *g = m->listed ? m->kept : m->record;
@@ -150,6 +168,8 @@ static void write_fields(struct daemon *d, struct vi_writer *w, const struct mea
     put_flag(w, "starting", guest_status(d->keeper, uuid).start_pending);
     put_flag(w, "stopped", g && !m->listed && was_ordered_off(g));
     put_flag(w, "unconfirmed", host_stop_is_unconfirmed(d, uuid));
+    if (g)
+        write_saved(d, w, g);
     if (g && g->why[0])
         put_text(w, "why_off", g->why);
 }
@@ -382,12 +402,53 @@ static bool is_being_described(const struct meant *m)
     return age >= 0 && age < DESCRIBING_MOST; /* the clock may have been set back */
 }
 
+/* A guest of `xl` becomes Violin's first, since only a record can say that it is saved. */
+static void save(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    char why[JOB_WHY] = "";
+
+    if (!m->kept || !m->kept->is.len) {
+        if (guests_may_be_asked(d, call, m, JOB_STOP, "save"))
+            guests_take_in(d, call, m);
+        return;
+    }
+
+    int err = host_save(d, &m->kept->is.uuid, SAVER_COMMAND, why, sizeof why);
+    if (err)
+        rpc_error(call, err, "%s isn't saved: %s", m->name, why);
+    else
+        answer(d, call, m);
+}
+
+static bool discard(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    if (!m->kept || m->kept->is.saved.phase == SAVE_NONE)
+        return true;
+    if (!guests_may_begin(d, call, m, m->listed || m->kept->busy ? JOB_FORCED_STOP : JOB_STOP))
+        return false;
+    if (keeper_discard(d->keeper, m->kept))
+        return rpc_refuse(call, VI_EIO, "%s stays as it is: %s", m->name, store_error(d->store));
+
+    daemon_record(d, EVENT_OF_GUEST, m->name, "the saved memory of %s is discarded by an order",
+                  m->name);
+    host_saved_changed(d);
+    return true;
+}
+
 void guests_do_stop(struct daemon *d, struct rpc_call *call)
 {
-    bool force = rpc_flag(call, "force");
+    bool force = rpc_flag(call, "force"), saves = rpc_flag(call, "save");
     struct meant m;
-    if (!guests_find(d, call, &m))
+    if (saves && force) {
+        rpc_error(call, VI_EINVAL, HOST_SAVE_OR_FORCE);
         return;
+    }
+    if (!guests_find(d, call, &m) || (force && !discard(d, call, &m)))
+        return;
+    if (saves && (m.listed || m.kept->is.saved.phase != SAVE_NONE)) {
+        save(d, call, &m);
+        return;
+    }
 
     /* A busy host may not have followed any list since `xl` started it. */
     if (m.listed && !m.record && m.listed->state == HV_RUNNING && !m.listed->unread &&
@@ -472,6 +533,13 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
     char why[300] = "";
     int err = envs_check_grant(e, 0, NULL, why, sizeof why);
     if (rpc_failed(call, err, why))
+        return;
+
+    if (m->kept && guest_awaits_turn(&m->kept->is)) {
+        rpc_error(call, VI_ESTATE, "%s is saved until its job's turn: see `violin queue`", m->name);
+        return;
+    }
+    if (m->kept && guest_is_being_saved(&m->kept->is) && !guests_may_begin(d, call, m, JOB_START))
         return;
 
     if (vouches && m->kept)

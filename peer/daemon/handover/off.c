@@ -28,6 +28,8 @@ static const char *obstacle_in(struct daemon *d, const struct hv_description *de
 const char *handover_off_obstacle(struct daemon *d, const struct guest_record *g)
 {
     struct hv_description desc;
+    if (g->saved.phase != SAVE_NONE)
+        return "it is saved, and its memory would be lost";
     return guest_described(g, &desc) ? obstacle_in(d, &desc)
                                      : "Violin doesn't know what it is made of";
 }
@@ -40,7 +42,7 @@ int handover_off_offer(struct daemon *d, const struct vi_id *guest, enum handove
     if (!kept || kept->is.want == WANT_NOTHING || kept->is.want == WANT_REMOVE || kept->busy ||
         host_guest(d, guest) || !host_owns(d, guest) || !guest_described(&kept->is, desc))
         return VI_ESTATE;
-    if ((*why = obstacle_in(d, desc)))
+    if ((*why = handover_off_obstacle(d, &kept->is)))
         return VI_EUNSUPPORTED;
 
     *g = (struct handover_guest){.uuid = *guest,

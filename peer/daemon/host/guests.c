@@ -95,6 +95,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     memcpy(d->host->guests.guest, guests, n * sizeof *guests);
     d->host->guests.n = n;
     host_index_guests(&d->host->guests.by_uuid, guests, n);
+    host_saved_listed(d, d->host->guests.guest, n);
     d->host->hooks->pin(d, d->host->guests.guest, n);
     pin_those_with_many_disks(d);
     d->host->guests.known = true;
@@ -262,6 +263,7 @@ void host_guests_turn(struct daemon *d, vi_time now)
 {
     host_waiting_turn(d);
     host_starts_turn(d, now);
+    host_saved_turn(d, now);
     if (host_is_stalled(d, now))
         daemon_warn(
             d, WARN_HYPERVISOR,

@@ -83,6 +83,8 @@ struct host_hooks {
     /* These return 0, or an error with why if a lock forbids its deletion. */
     int (*check_guest_lock)(struct daemon *d, const struct vi_id *guest, char *why, size_t cap);
     int (*check_env_locks)(struct daemon *d, const struct vi_id *env, char *why, size_t cap);
+    /* Returns 0, or an error with why if its environment or a lender forbids its saving. */
+    int (*check_save)(struct daemon *d, const struct hv_guest *g, char *why, size_t cap);
     const struct hv_description *(*next_restored)(const struct daemon *d, unsigned *pos);
     vi_time (*rest_of)(const struct daemon *d, const struct vi_id *guest); /* of its downtime */
     /* Is one of its disks known to differ from its standby copy? */
@@ -315,9 +317,9 @@ uint64_t host_held_kb(const struct daemon *d);
 /* starts.c */
 /* Is less memory free than is promised, while guests can still give some up? */
 bool host_memory_comes(const struct daemon *d);
-/* As the hypervisor's `create`, but waits for such memory. promised: host_promised() counts this
- * guest already. */
-int host_create(struct daemon *d, const struct hv_description *desc, bool promised,
+/* As the hypervisor's `create`, or `restore_saved` for a saved guest, but waits for such memory.
+ * promised: host_promised() counts this guest already. */
+int host_create(struct daemon *d, const struct hv_description *desc, bool saved, bool promised,
                 hv_restore_done *done, void *arg);
 
 /* promises.c */

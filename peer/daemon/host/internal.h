@@ -22,6 +22,14 @@ struct host_ending {
     vi_time until;
 };
 
+struct host_saved {
+    vi_time next; /* list */
+    bool is_listing;
+    struct hv_saving is;
+    unsigned n;
+    struct hv_saved file[HV_GUESTS_MAX];
+};
+
 struct host {
     vi_time next_room, next_count; /* room.c */
     bool state_is_full;
@@ -65,6 +73,7 @@ struct host {
     struct host_reboot reboots[HV_GUESTS_MAX];
     unsigned n_endings;
     struct host_ending endings[HV_GUESTS_MAX];
+    struct host_saved saved;
 };
 
 /* endings.c. NULL: nothing is asked of it. */
@@ -82,6 +91,13 @@ void host_starts_close(struct host *h);
 
 /* ages.c: notes since when the guests of a new list are here, before it replaces the old one. */
 void host_ages_note(struct daemon *d, const struct hv_guest *guests, unsigned n);
+
+/* saved.c */
+/* Returns 0, or an error with why if the job must wait for a saved guest, or would change one. */
+int host_saved_admit(const struct daemon *d, const struct guest_job *job, char *why, size_t cap);
+/* Marks the domains in a new list that are being saved or restored. */
+void host_saved_listed(const struct daemon *d, struct hv_guest *guests, unsigned n);
+void host_saved_turn(struct daemon *d, vi_time now);
 
 /* waiting.c */
 void host_waiting_open(struct host *h);

@@ -195,6 +195,10 @@ int host_job_admit(struct daemon *d, struct job_request r, char *why, size_t cap
     if (is_locked(d, &r.job, why, cap))
         return VI_EREFUSED;
 
+    int err = host_saved_admit(d, &r.job, why, cap);
+    if (err)
+        return err;
+
     if (r.job.kind == JOB_REMOVE && may_run_elsewhere(d, &r.job.guest))
         return vi_fail(VI_EAGAIN, why, cap,
                        "its witnesses haven't confirmed that %s is still this host's: see `violin "

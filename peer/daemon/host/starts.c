@@ -10,7 +10,7 @@
 struct waiting_start {
     STAILQ_ENTRY(waiting_start) link;
     struct hv_description description;
-    bool promised;
+    bool saved, promised;
     vi_time since;
     hv_restore_done *done;
     void *arg;
@@ -54,16 +54,23 @@ bool host_memory_comes(const struct daemon *d)
     return comes(d, 0);
 }
 
-int host_create(struct daemon *d, const struct hv_description *desc, bool promised,
+static int build(struct hypervisor *h, const struct hv_description *desc, bool saved,
+                 hv_restore_done *done, void *arg)
+{
+    return (saved ? h->ops->restore_saved : h->ops->create)(h, desc, done, arg);
+}
+
+int host_create(struct daemon *d, const struct hv_description *desc, bool saved, bool promised,
                 hv_restore_done *done, void *arg)
 {
     if (!comes(d, promised ? 0 : desc->target_kb))
-        return d->host->hv->ops->create(d->host->hv, desc, done, arg);
+        return build(d->host->hv, desc, saved, done, arg);
 
     struct waiting_start *w = malloc(sizeof *w);
     if (!w)
         return VI_ENOMEM;
     *w = (struct waiting_start){.description = *desc,
+                                .saved = saved,
                                 .promised = promised,
                                 .since = daemon_now(),
                                 .done = done,
@@ -76,7 +83,7 @@ static void end_first(struct host *h, int err)
 {
     struct waiting_start *w = STAILQ_FIRST(&h->starts);
     STAILQ_REMOVE_HEAD(&h->starts, link);
-    if (err || (err = h->hv->ops->create(h->hv, &w->description, w->done, w->arg)))
+    if (err || (err = build(h->hv, &w->description, w->saved, w->done, w->arg)))
         w->done(w->arg, err, "this host's hypervisor can't be reached", 0, 0);
     free(w);
 }

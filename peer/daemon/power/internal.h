@@ -5,11 +5,11 @@
 #include "peer/daemon/power/leaving.h"
 #include "peer/daemon/power/power.h"
 
-/* A guest that was asked to power off. */
+/* A guest that was ordered saved, or asked to power off. */
 struct power_asked {
     struct vi_id uuid;
     uint32_t domid;
-    vi_time at;
+    vi_time at; /* of the latest request to power off; 0: none was made */
 };
 
 struct power {

@@ -1,5 +1,5 @@
 /* The host shuts down: Violin's guests migrate to other hosts of the domain, and those that can't
- * power off in time. They start again when the host is back.
+ * are saved, or else power off in time. They start again when the host is back.
  *
  * The policy core migrates them in a rush (policy/host/rush.h). This isn't kept over a restart: the
  * next start of the peer takes guests again. Guests that aren't Violin's stay as they are. */
@@ -9,6 +9,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/daemon/host/saved.h"
 
 #define EVERY    (1 * VI_SEC)
 #define WITHIN_S 300
@@ -94,6 +95,23 @@ static struct power_asked *asked(const struct daemon *d, const struct vi_id *gue
     return NULL;
 }
 
+/* Files are mostly smaller than their guests' memory. So only the agent can tell that the space
+ * lacks, and the guest powers off after that attempt. */
+static vi_time save_takes(struct daemon *d, const struct hv_guest *g)
+{
+    const struct hv_saving *host = host_saving(d);
+    uint64_t kb = g->current_kb;
+    const struct kept_guest *other;
+    char why[JOB_WHY];
+
+    if (asked(d, &g->uuid) || !host->free_bytes || host_check_save(d, &g->uuid, why, sizeof why))
+        return 0;
+
+    for (unsigned pos = 0; (other = keeper_next(d->keeper, &pos));)
+        kb += guest_is_being_saved(&other->is) ? other->is.saved.kb : 0;
+    return VI_MSEC + (vi_time)((double)kb / (double)host->save_kb_s * VI_SEC);
+}
+
 static struct leaving_guest look(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
     const struct power_asked *a = asked(d, &g->uuid);
@@ -102,6 +120,8 @@ static struct leaving_guest look(struct daemon *d, vi_time now, const struct hv_
     return (struct leaving_guest){.migrating = s.view.migrating,
                                   .hopeless = s.state == STATUS_STOPPING || is_hopeless(d, now, g),
                                   .running = s.view.running,
+                                  .saving = s.kept && guest_is_being_saved(&s.kept->is),
+                                  .save_takes = save_takes(d, g),
                                   .head = is_head_of_others(d, g),
                                   .again = a && a->domid != g->domid,
                                   .asked = a ? a->at : 0};
@@ -125,13 +145,32 @@ static void start_later(struct daemon *d, const struct vi_id *guest)
         (void)keeper_start_later(d->keeper, g);
 }
 
+/* NULL: there is no room. */
+static struct power_asked *note_asked(struct daemon *d, const struct hv_guest *g)
+{
+    struct power_asked *a = asked(d, &g->uuid);
+
+    if (!a && d->power->n_asked < HV_GUESTS_MAX) {
+        a = &d->power->asked[d->power->n_asked++];
+        *a = (struct power_asked){g->uuid, .domid = g->domid};
+    }
+    return a;
+}
+
+/* This is tried once. */
+static void save(struct daemon *d, const struct hv_guest *g)
+{
+    char why[JOB_WHY];
+
+    if (note_asked(d, g) && !host_save(d, &g->uuid, SAVER_SHUTDOWN, why, sizeof why))
+        daemon_record(d, EVENT_OF_DRAIN, g->name, "%s is being saved: this host shuts down; %s",
+                      g->name, why_not_migrated(d, g));
+}
+
 static void power_off(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
     struct hypervisor *h = host_hypervisor(d);
-    struct power_asked *a = asked(d, &g->uuid);
-
-    if (!a && d->power->n_asked < HV_GUESTS_MAX)
-        a = &d->power->asked[d->power->n_asked++];
+    struct power_asked *a = note_asked(d, g);
     if (!a)
         return;
 
@@ -192,6 +231,7 @@ void power_turn(struct daemon *d, vi_time now)
         l = look(d, now, g);
         switch (leaving_next(&d->power->time, now, &l)) {
         case LEAVING_WAIT: break;
+        case LEAVING_SAVE: save(d, g); break;
         case LEAVING_POWER_OFF: power_off(d, now, g); break;
         case LEAVING_DESTROY: (void)h->ops->destroy(h, g->domid, &g->uuid, on_done, d); break;
         }
@@ -234,6 +274,7 @@ static const char *why_here(struct daemon *d, vi_time now, const struct hv_guest
     struct leaving_guest l = look(d, now, g);
 
     return l.migrating             ? "it is migrating"
+           : l.saving              ? "it is being saved"
            : l.asked               ? "it was asked to power off"
            : g->state == HV_PAUSED ? "it is paused, so it can't power off"
            : l.hopeless && l.head  ? "it powers off after the other guests of its environment"

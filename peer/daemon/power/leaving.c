@@ -16,10 +16,19 @@ static vi_time heads_turn(const struct leaving_time *t)
     return t->until - (t->until - t->since) / 4;
 }
 
+/* A save may take twice as long as expected. If it fails, the guest must still power off. */
+static bool has_time_to_save(const struct leaving_time *t, vi_time now,
+                             const struct leaving_guest *g)
+{
+    vi_time left = t->until - (t->until - t->since) / 8 - now;
+
+    return g->save_takes && g->save_takes <= left / 2;
+}
+
 enum leaving_step leaving_next(const struct leaving_time *t, vi_time now,
                                const struct leaving_guest *g)
 {
-    if (g->migrating)
+    if (g->migrating || g->saving)
         return LEAVING_WAIT;
     if (g->again)
         return LEAVING_DESTROY;
@@ -27,6 +36,8 @@ enum leaving_step leaving_next(const struct leaving_time *t, vi_time now,
         return LEAVING_WAIT;
     if (!g->running || (g->head && now < heads_turn(t)))
         return LEAVING_WAIT;
+    if (!g->asked && has_time_to_save(t, now, g))
+        return LEAVING_SAVE;
     return !g->asked || now - g->asked >= ASK_AGAIN ? LEAVING_POWER_OFF : LEAVING_WAIT;
 }
 

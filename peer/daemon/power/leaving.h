@@ -7,7 +7,7 @@
 #include "peer/base/clock.h"
 
 /* The host is about to go off. The first half of the time is for migrations, and what is left of it
- * for guests that power off. */
+ * for guests that are saved or power off. */
 struct leaving_time {
     vi_time since, until;
 };
@@ -16,6 +16,9 @@ struct leaving_guest {
     bool migrating;
     bool hopeless; /* no other host takes it */
     bool running;
+    bool saving; /* it is being saved */
+    /* How long its save would take, behind those that are under way. 0: it can't be saved. */
+    vi_time save_takes;
     /* It is the head of an environment that still has other guests here, which may need it while
      * they power off. */
     bool head;
@@ -25,6 +28,7 @@ struct leaving_guest {
 
 enum leaving_step {
     LEAVING_WAIT,
+    LEAVING_SAVE,
     LEAVING_POWER_OFF, /* ask it to power off */
     LEAVING_DESTROY
 };

@@ -139,7 +139,8 @@ bool protected_enrol(struct protected_guest *pg)
 {
     struct daemon *d = pg->d;
     struct survive_event ev = {.kind = SURVIVE_EV_PROTECT, .id = pg->guest};
-    if (daemon_now() < pg->released_until)
+    const struct kept_guest *kept = keeper_find(d->keeper, &pg->guest);
+    if (daemon_now() < pg->released_until || (kept && kept->is.saved.phase != SAVE_NONE))
         return false;
     if (!d->protect->fence_known || d->protect->fence.orphans || protected_shares_disk(pg) ||
         protect_step(d, &ev))

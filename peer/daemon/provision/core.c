@@ -96,6 +96,8 @@ const char *provision_would_change(struct provision *m, const uint8_t *data, siz
     }
 
     const struct kept_guest *kept = keeper_kept(m->cfg.keeper, &q.guest, ORIGIN_MADE);
+    if (q.ask == PROVISION_ASK_SET && q.save && kept && vi_id_equal(&kept->save.job, &q.job))
+        return NULL;
     if (q.ask != PROVISION_ASK_SET || !kept || kept->is.want == q.want ||
         kept->is.want == WANT_REMOVE || (kept->is.want == WANT_KILL && q.want == WANT_STOP))
         return NULL;

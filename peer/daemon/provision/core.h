@@ -333,6 +333,8 @@ struct provision_hooks {
     /* May this host give such an order for guests of other hosts? 0, or an error with why. May be
      * NULL. */
     int (*may_order_others)(void *arg, enum provision_kind kind, char *why, size_t cap);
+    /* As host_save() for a command. May be NULL. */
+    int (*save_guest)(void *arg, const struct vi_id *guest, char *why, size_t cap);
     /* As host_stop_is_unconfirmed(). May be NULL. */
     bool (*stop_is_unconfirmed)(void *arg, const struct vi_id *guest);
 };
@@ -474,6 +476,8 @@ int provision_order_nodes(struct provision *m, vi_time now, const struct vi_id *
                           bool force, const struct provision_nodes *nodes, char *why, size_t cap);
 /* The START that has just begun gives its environment this run time, unless it is refused. */
 void provision_order_run_time(struct provision *m, const struct vi_id *id, uint32_t seconds);
+/* The STOP that has just begun saves its guests, all at once. */
+void provision_order_save(struct provision *m, const struct vi_id *id);
 /* The START that has just begun needn't fail for absent hosts: their guests have failed over. */
 void provision_order_ignore_absent(struct provision *m, const struct vi_id *id);
 

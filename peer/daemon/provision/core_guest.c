@@ -16,6 +16,8 @@
 
 #include "peer/base/err.h"
 #include "peer/base/phrases.h"
+#include "peer/base/text.h"
+#include "peer/common/keeper/saved.h"
 
 #define REMEMBERED (30 * VI_SEC) /* for so long a job can ask why it was refused or failed */
 #define ASK_EVERY  (5 * VI_SEC)  /* a job that is silent */
@@ -288,6 +290,55 @@ static bool may_want(const struct provision *m, const struct provision_question 
     return !err;
 }
 
+/* Orders the guest saved, once for each job. False: `a` says why it isn't, or not yet. */
+static bool save(struct provision *m, vi_time now, struct kept_guest *g,
+                 const struct provision_question *q, struct provision_answer *a)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    bool has_failed =
+        vi_id_equal(&g->save.job, &q->job) && g->save.failure[0] && g->is.saved.phase == SAVE_NONE;
+    char why[PROVISION_WHY] = "";
+    int err = has_failed || !h->save_guest ? VI_EREFUSED
+                                           : h->save_guest(h->arg, &g->is.uuid, why, sizeof why);
+    if (!err) {
+        g->save.job = q->job;
+        g->stop_ordered_at = now;
+        return true;
+    }
+
+    a->state = err == VI_EAGAIN ? GUEST_STOPPING : GUEST_REFUSED;
+    if (err != VI_EAGAIN)
+        vi_text_add(a->why, sizeof a->why, "%s isn't saved: ", g->is.name);
+    snprintf(a->why + strlen(a->why), sizeof a->why - strlen(a->why), "%s",
+             has_failed ? g->save.failure : why);
+    return false;
+}
+
+/* A guest that is off, or on its way there, is only stopped. */
+static bool has_memory_to_save(const struct provision *m, const struct kept_guest *g,
+                               const struct provision_question *q)
+{
+    const struct guest_view v = guest_status(m->cfg.keeper, &g->is.uuid).view;
+
+    return g->is.saved.phase != SAVE_NONE || vi_id_equal(&g->save.job, &q->job) ||
+           (g->is.want == WANT_RUN && (v.here || !v.known || v.migrating || g->busy));
+}
+
+/* False: the file has been refused since this job has ordered the start, and `a` says so. */
+static bool may_restore(struct kept_guest *g, const struct provision_question *q,
+                        struct provision_answer *a)
+{
+    bool is_repeated = vi_id_equal(&g->save.job, &q->job);
+
+    g->save.job = q->job;
+    if (!is_repeated || !g->is.saved.fault)
+        return true;
+
+    a->state = GUEST_REFUSED;
+    provision_say(a->why, g->why);
+    return false;
+}
+
 static bool is_held_original(const struct provision *m, const struct kept_guest *g)
 {
     return !vi_id_is_zero(&g->is.recovered_on) && provision_kept_state(m, g) != GUEST_RUNNING;
@@ -313,7 +364,9 @@ static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
                                   "see `violin status`");
             return false;
         }
-        if (kept && !may_want(m, q, a))
+        if (kept && q->save && has_memory_to_save(m, kept, q))
+            return save(m, now, kept, q, a);
+        if (kept && (!may_want(m, q, a) || (q->want == WANT_RUN && !may_restore(kept, q, a))))
             return false;
         if (kept)
             set_want(m, now, kept, q->want);
@@ -335,9 +388,9 @@ static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
     return kept || follow_job(m, now, from, q, a);
 }
 
-/* The reason of a stopped guest says whether its standby has confirmed the stop. */
+/* The reason of a stopped guest says whether its standby has confirmed the stop, or it is saved. */
 static void say_kept(const struct provision *m, const struct kept_guest *g,
-                     struct provision_answer *a)
+                     const struct provision_question *q, struct provision_answer *a)
 {
     const struct provision_hooks *h = &m->cfg.hooks;
 
@@ -345,7 +398,10 @@ static void say_kept(const struct provision *m, const struct kept_guest *g,
 
     bool is_unconfirmed = a->state == GUEST_STOPPED && h->stop_is_unconfirmed &&
                           h->stop_is_unconfirmed(h->arg, &g->is.uuid);
-    provision_say(a->why, is_unconfirmed ? PHRASE_STOP_UNCONFIRMED : g->why);
+    bool is_saved = a->state == GUEST_STOPPED && guest_is_saved(&g->is) && q->want != WANT_RUN;
+    provision_say(a->why, is_unconfirmed ? PHRASE_STOP_UNCONFIRMED
+                          : is_saved     ? PHRASE_SAVED
+                                         : g->why);
 }
 
 static void send_guest(const struct provision *m, const struct provision_question *q,
@@ -376,7 +432,7 @@ void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id 
     kept = keeper_kept(m->cfg.keeper, &q->guest, ORIGIN_MADE);
     g = provision_guest_find(m, &q->guest);
     if (kept) {
-        say_kept(m, kept, a);
+        say_kept(m, kept, q, a);
     } else if (g && g->phase == PHASE_MAKING && g->copying && q->ask == PROVISION_ASK_MAKE) {
         a->state = GUEST_COPYING;
         snprintf(a->why, sizeof a->why, "%u %%", g->percent);

@@ -77,6 +77,7 @@ struct provision_question {
     struct guest_disks disks; /* LEASE, MAKE */
     bool cloud;               /* LEASE, MAKE: its last disk is a seed */
     struct vi_id to;
+    bool save; /* SET with WANT_STOP: the guest is saved, and doesn't power off */
 };
 
 /* What is compared with a spec one by one. */
@@ -300,6 +301,7 @@ struct provision_job {
     char name[PROVISION_NAME];
     struct provision_spec spec;
     bool force;
+    bool saves;          /* STOP */
     bool ignores_absent; /* hosts that are known to be away */
     bool is_own_fault;
     bool misses_node; /* such a host has one that no other has taken over */
@@ -377,6 +379,8 @@ struct provision_guest *provision_guest_place(struct provision *m);
 /* Takes the room that it needs from its description. False: that can't be read. */
 bool provision_guest_measure(const struct provision *m, struct provision_guest *g);
 const char *provision_state_word(enum provision_state s);
+/* Returns whether the latest answer of its host has said so. */
+bool provision_item_is_saved(const struct provision_item *t);
 
 /* core_shown.c */
 enum provision_state provision_making_state(const struct provision_guest *g);

@@ -635,10 +635,10 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
         v->uuid = t->uuid;
         v->host = t->host;
         v->state = !t->placed ? (t->has_failed ? "missing" : "to be placed")
-                   : t->state == GUEST_NONE && j->phase == JOB_PLACING
-                       ? "to be asked"
-                       : provision_state_word(t->state);
-        v->why = t->why;
+                   : t->state == GUEST_NONE && j->phase == JOB_PLACING ? "to be asked"
+                   : provision_item_is_saved(t)                        ? "saved"
+                                                : provision_state_word(t->state);
+        v->why = provision_item_is_saved(t) ? "" : t->why;
         out->done += v->done;
     }
 }

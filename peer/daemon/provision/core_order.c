@@ -5,6 +5,7 @@
  *   MOVING   A START lets its nodes migrate to better hosts, and looks again: place/core_start.c.
  *   SETTING  Each guest's host is told what is wanted, until it is so. Guests with a start order
  *            start first, then the head, and then the others. They stop in the reverse order.
+ *            A STOP that saves its guests orders them all at once, so that none misses another.
  *
  * If a guest migrates meanwhile, a survey finds its new host, and the job goes on there. No host
  * lists a recovered guest until somebody has chosen, so the job then deals with the originals. */
@@ -21,6 +22,7 @@
 
 #define CONFIRM_MOST (20 * VI_SEC)  /* for a standby to learn of a stop */
 #define START_MOST   (180 * VI_SEC) /* that guests may take to start */
+#define SAVE_MOST    (60 * VI_MIN)
 
 bool provision_has_list(const struct provision_nodes *nodes)
 {
@@ -145,6 +147,13 @@ void provision_order_ignore_absent(struct provision *m, const struct vi_id *id)
             j->ignores_absent = true;
 }
 
+void provision_order_save(struct provision *m, const struct vi_id *id)
+{
+    for (struct provision_job *j = m->jobs; j; j = j->next)
+        if (j->used && vi_id_equal(&j->id, id))
+            j->saves = true;
+}
+
 void provision_order_run_time(struct provision *m, const struct vi_id *id, uint32_t seconds)
 {
     for (struct provision_job *j = m->jobs; j; j = j->next)
@@ -209,12 +218,23 @@ static bool is_done(const struct provision_job *j, enum provision_state s)
     }
 }
 
+bool provision_item_is_saved(const struct provision_item *t)
+{
+    return t->state == GUEST_STOPPED && !strcmp(t->why, PHRASE_SAVED);
+}
+
+/* A stop with `--force` discards a saved guest's memory. */
+static bool discards(const struct provision_job *j, const struct provision_item *t)
+{
+    return j->kind == PROVISION_STOP && j->force && provision_item_is_saved(t);
+}
+
 static unsigned wave_of(const struct provision_job *j, const struct provision_item *t)
 {
     const unsigned rank = guest_start_rank(&t->start, 0, t->head);
     const unsigned last = guest_start_rank(&(struct guest_start){0}, 0, false);
 
-    return j->kind == PROVISION_START ? rank : last - rank;
+    return j->saves ? 0 : j->kind == PROVISION_START ? rank : last - rank;
 }
 
 static void next_wave(struct provision *m, vi_time now, struct provision_job *j)
@@ -254,7 +274,7 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
                               struct provision_item *t, const struct provision_answer *a)
 {
     (void)m;
-    t->done = is_done(j, a->state);
+    t->done = is_done(j, a->state) && !discards(j, t);
     t->again = now + provision_rest(j, now);
     if (t->done && j->kind == PROVISION_STOP && !strcmp(a->why, PHRASE_STOP_UNCONFIRMED))
         await_standby(now, j, t);
@@ -341,11 +361,12 @@ static void set(struct provision *m, vi_time now, struct provision_job *j, struc
                                    .job = j->id,
                                    .guest = t->uuid,
                                    .env = j->env,
-                                   .number = t->number};
-    q.want = j->kind == PROVISION_START    ? WANT_RUN
-             : j->kind == PROVISION_REMOVE ? WANT_REMOVE
-             : j->killing                  ? WANT_KILL
-                                           : WANT_STOP;
+                                   .number = t->number,
+                                   .save = j->saves};
+    q.want = j->kind == PROVISION_START     ? WANT_RUN
+             : j->kind == PROVISION_REMOVE  ? WANT_REMOVE
+             : j->killing || discards(j, t) ? WANT_KILL
+                                            : WANT_STOP;
     provision_job_put(m, now, j, t, &q);
 }
 
@@ -433,8 +454,11 @@ void provision_order_tick(struct provision *m, vi_time now, struct provision_job
     for (t = j->item; t < j->item + j->n; t++)
         if (is_awaited(j, t) && (!left || !awaits_standby(now, t)))
             left = t;
-    if (left && !awaits_standby(now, left) &&
-        now - j->wave_since > (j->kind == PROVISION_START ? START_MOST : PROVISION_STOP_MOST))
+
+    vi_time most = j->saves                     ? SAVE_MOST
+                   : j->kind == PROVISION_START ? START_MOST
+                                                : PROVISION_STOP_MOST;
+    if (left && !awaits_standby(now, left) && now - j->wave_since > most)
         too_late(m, now, j, left);
     else if (!left)
         next_wave(m, now, j);

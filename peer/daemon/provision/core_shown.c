@@ -6,6 +6,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
+#include "peer/common/keeper/saved.h"
 
 enum provision_state provision_making_state(const struct provision_guest *g)
 {
@@ -26,6 +27,10 @@ enum provision_state provision_kept_state(const struct provision *m, const struc
     struct guest_status s = guest_status(m->cfg.keeper, &g->is.uuid);
     if (s.view.migrating)
         return GUEST_MOVING;
+    if (guest_awaits_turn(&g->is)) /* as a parked node, it needs no start */
+        return GUEST_RUNNING;
+    if (guest_is_being_saved(&g->is))
+        return GUEST_STOPPING;
     if (g->is.want != WANT_RUN)
         return s.view.known && (s.state == STATUS_OFF || s.state == STATUS_ABSENT) ? GUEST_STOPPED
                                                                                    : GUEST_STOPPING;
@@ -270,7 +275,8 @@ bool provision_guest_next(const struct provision *m, unsigned *pos,
     out->number = g.is->number;
     out->head = g.is->head;
     out->run = should_run(&g);
-    out->state = provision_state_word(state_of(m, &g));
+    bool is_saved = g.kept && guest_is_saved(g.is) && !g.kept->starting;
+    out->state = is_saved ? "saved" : provision_state_word(state_of(m, &g));
     out->why = why_of(&g);
     (void)guest_described(g.is, &out->description);
     return true;

@@ -32,7 +32,8 @@ static const struct codec question_codec = CODEC(provision_question, PROVISION_Q
         F_VIEW(provision_question, description, len, PROVISION_DESCRIPTION),
         F_OPTIONAL(F_CUSTOM(provision_question, disks, guest_disks_write, guest_disks_read),
             F_OPTIONAL(F_BOOL(provision_question, cloud),
-                F_OPTIONAL(F_BYTES(provision_question, to))))));
+                F_OPTIONAL(F_BYTES(provision_question, to),
+                    F_OPTIONAL(F_BOOL(provision_question, save)))))));
 
 const struct codec provision_answer_codec = CODEC(provision_answer, PROVISION_ANSWER_MAX, F_TUPLE(
     F_CONST(KIND_ANSWER),
@@ -187,7 +188,7 @@ int provision_question_encode(const struct provision_question *q, uint8_t *out, 
 int provision_question_decode(struct provision_question *q, const uint8_t *data, size_t len)
 {
     if (codec_decode(&question_codec, q, data, len) ||
-        (q->ask == PROVISION_ASK_SET && q->want == 0))
+        (q->ask == PROVISION_ASK_SET && q->want == 0) || (q->save && q->want != WANT_STOP))
         return VI_EPROTO;
     if (q->ask == PROVISION_ASK_LEASE ||
         q->ask == PROVISION_ASK_MAKE) { /* its other fields must agree with the description */

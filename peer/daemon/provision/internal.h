@@ -188,4 +188,7 @@ int provision_seed_put(struct daemon *d, const struct hv_description *desc,
                        uint8_t hash[HV_HASH_SIZE]);
 void provision_seed_drop(struct daemon *d, const struct hv_description *desc);
 
+/* operate.c */
+void provision_operate_made(struct daemon *d, const struct provision_effect *fx);
+
 #endif

@@ -63,6 +63,8 @@ void provision_guests_changed(struct daemon *d);
 void provision_env_changed(struct daemon *d);
 /* Does what the keeper asks for, and tells it of the end. */
 void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx);
+/* For host_hooks.check_save. */
+int provision_check_save(struct daemon *d, const struct hv_guest *g, char *why, size_t cap);
 
 /* Those of a guest's disks that were made with it, and never detached. */
 struct guest_disks provision_made_with(const struct hv_description *guest,

@@ -9,6 +9,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/named.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/host/saved.h"
 
 /* nodes: NULL for a REMOVE. */
 static void order(struct daemon *d, struct rpc_call *call, const char *name,
@@ -58,6 +59,8 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
                               force, least, NULL, why, sizeof why);
     if (!err && run_time_s != ENV_RUN_TIME_STAYS)
         provision_order_run_time(d->provision->core, &job, (uint32_t)run_time_s);
+    if (!err && kind == PROVISION_STOP && rpc_flag(call, "save"))
+        provision_order_save(d->provision->core, &job);
     if (!err && has_absent && kind == PROVISION_START && e->protection.on)
         provision_order_ignore_absent(d->provision->core, &job);
     if (!rpc_failed(call, err, why))
@@ -103,7 +106,10 @@ void provision_do_env_start(struct daemon *d, struct rpc_call *call)
 
 void provision_do_env_stop(struct daemon *d, struct rpc_call *call)
 {
-    start_or_stop(d, call, PROVISION_STOP);
+    if (rpc_flag(call, "save") && rpc_flag(call, "force"))
+        rpc_error(call, VI_EINVAL, HOST_SAVE_OR_FORCE);
+    else
+        start_or_stop(d, call, PROVISION_STOP);
 }
 
 void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)

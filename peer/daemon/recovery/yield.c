@@ -107,13 +107,14 @@ static bool make_idle(struct yielding *y, vi_time now)
 {
     const struct guest_status s = guest_status(y->d->keeper, &y->guest);
     bool is_late = now - y->since > SHUTDOWN_MOST;
+    bool is_saved = s.reason == REASON_SAVED; /* the choice gives up its memory, too */
     char why[JOB_WHY];
 
     if (!s.view.known)
         return false;
-    if (s.view.here || (s.kept && !guest_stays_off(&s))) {
-        if (!y->is_asked_to_stop || is_late)
-            stop(y, is_late);
+    if (s.view.here || (s.kept && !guest_stays_off(&s)) || is_saved) {
+        if (!y->is_asked_to_stop || is_late || is_saved)
+            stop(y, is_late || is_saved);
         return false;
     }
 

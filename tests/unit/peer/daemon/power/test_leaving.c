@@ -63,9 +63,21 @@ static void test_waits_for_removal(void **unused)
     assert_false(leaving_awaits_removal(&t, 1400 * VI_SEC, 1399 * VI_SEC));
 }
 
+static void a_guest_is_saved_if_a_failure_leaves_time_to_power_off(void **state)
+{
+    struct leaving_guest g = {.running = true, .hopeless = true, .save_takes = 60 * VI_SEC};
+    (void)state;
+    assert_int_equal(at(1230, g), LEAVING_SAVE);
+    assert_int_equal(at(1231, g), LEAVING_POWER_OFF);
+
+    g.saving = true;
+    assert_int_equal(at(1399, g), LEAVING_WAIT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_guest_is_saved_if_a_failure_leaves_time_to_power_off),
         cmocka_unit_test(test_waits_for_a_host), cmocka_unit_test(test_a_migration_goes_on),
         cmocka_unit_test(test_is_asked_again),   cmocka_unit_test(test_head_comes_last),
         cmocka_unit_test(test_paused),           cmocka_unit_test(test_waits_for_removal)};

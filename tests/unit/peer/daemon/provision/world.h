@@ -620,8 +620,8 @@ static int hv(struct host *h, const struct waiting *x)
         return d ? 0 : VI_ENOTFOUND;
     case KEEPER_OP_DISKS: return make_disk(h, x);
     case KEEPER_OP_WIPE: return wipe_disk(h, x);
+    default: return VI_EUNSUPPORTED;
     }
-    return VI_EUNSUPPORTED;
 }
 
 static void deliver(struct waiting *x)
