@@ -17,6 +17,7 @@ import hardware_cases  # noqa: E402, F401
 import lender_cases  # noqa: E402, F401
 import limit_cases  # noqa: E402, F401
 import name_cases  # noqa: E402, F401
+import off_cases  # noqa: E402, F401
 import parking_cases  # noqa: E402, F401
 import server_cases  # noqa: E402, F401
 import site_cases  # noqa: E402, F401

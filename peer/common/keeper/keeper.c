@@ -267,8 +267,13 @@ static void start_if_missed(struct keeper *k, struct kept_guest *g)
 {
     bool has_missed = !vi_id_equal(&g->is.boot, &k->boot) || g->is.saved.by == SAVER_SHUTDOWN;
     bool is_held = guest_is_saved(&g->is) && guest_awaits_turn(&g->is);
-    if (g->is.want == WANT_RUN && has_missed && !is_held)
+    if (g->is.want != WANT_RUN || !has_missed || is_held)
+        return;
+
+    if (g->is.ending != ENDING_OWN)
         g->starting = g->is.origin == ORIGIN_MIGRATED || g->is.begun || starts_at_boot(k, g);
+    else if (g->is.origin == ORIGIN_MIGRATED)
+        g->is.want = WANT_STOP;
 }
 
 void keeper_booted(struct keeper *k, const struct vi_id *boot)
@@ -499,9 +504,19 @@ int keeper_seen_running(struct keeper *k, struct kept_guest *g)
     if (was_off)
         g->is.want = WANT_RUN;
     g->is.boot = k->boot;
+    g->is.ending = ENDING_UNKNOWN;
     g->is.begun = g->starting = g->ordered = g->attended = false;
     keeper_say(g, REASON_NONE, "");
     return write_or_undo(k, g, &before);
+}
+
+int keeper_set_ending(struct keeper *k, struct kept_guest *g, enum guest_ending ending)
+{
+    if (g->is.ending == ending)
+        return 0;
+
+    g->is.ending = ending;
+    return keeper_write(k, g);
 }
 
 int keeper_off(struct keeper *k, struct kept_guest *g)
@@ -520,6 +535,7 @@ int keeper_order_start(struct keeper *k, struct kept_guest *g)
 
     g->is.want = WANT_RUN;
     g->is.saved = keeper_saved_after(&g->is.saved, WANT_RUN);
+    g->is.ending = ENDING_UNKNOWN;
     g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
     keeper_new_start(g);
     if (!g->ordered)
@@ -540,6 +556,7 @@ void keeper_fail_over(struct keeper *k, struct kept_guest *g)
 {
     g->failover = FAILOVER_BUILDS;
     g->is.saved = (struct guest_saved){0}; /* it has run elsewhere since */
+    g->is.ending = ENDING_UNKNOWN;
     g->starting = g->is.want == WANT_RUN;
     g->cleared = true;
     g->attended = false;
@@ -550,6 +567,7 @@ void keeper_fail_over(struct keeper *k, struct kept_guest *g)
 int keeper_start_later(struct keeper *k, struct kept_guest *g)
 {
     g->is.boot = (struct vi_id){0};
+    g->is.ending = ENDING_UNKNOWN;
     return keeper_write(k, g);
 }
 
@@ -588,6 +606,7 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
         disown_lacked_disks(&g->is);
     g->is.want = want;
     g->is.saved = saved;
+    g->is.ending = ENDING_UNKNOWN;
     keeper_new_start(g);
     if (!before.attended || !before.starting)
         g->was_off = !before.starting;
@@ -599,7 +618,7 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
 
     /* A job repeats its order until the guest runs. */
     bool is_stored = same && !g->unsaved && vi_id_equal(&g->is.boot, &before.is.boot) &&
-                     g->is.begun == before.is.begun;
+                     g->is.begun == before.is.begun && g->is.ending == before.is.ending;
     if (!is_stored && write_or_undo(k, g, &before))
         keeper_say(g, REASON_FAILED, "its record can't be written to the host's disk");
     else

@@ -236,6 +236,8 @@ int keeper_set_renews(struct keeper *k, struct kept_guest *g, bool renews);
 int keeper_set_recovered(struct keeper *k, struct kept_guest *g, const struct vi_id *on);
 /* It runs. */
 int keeper_seen_running(struct keeper *k, struct kept_guest *g);
+/* Sets is.ending, likewise in memory also if it can't be written. */
+int keeper_set_ending(struct keeper *k, struct kept_guest *g, enum guest_ending ending);
 /* A migrated guest has ended, and stays off. It does so in memory also if that can't be written. */
 int keeper_off(struct keeper *k, struct kept_guest *g);
 /* An operator wants a migrated guest to run. If that fails it is off again, and `why` has the

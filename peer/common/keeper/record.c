@@ -63,7 +63,8 @@ static const struct codec guest_codec = CODEC(guest_record, GUEST_ROW_MAX, F_TUP
                 F_UINT(guest_record, saved.by, SAVER_SHUTDOWN),
                 F_UINT(guest_record, saved.fault, SAVE_OUTDATED),
                 F_ANY(guest_record, saved.kb),
-                F_ANY(guest_record, saved.at)))));
+                F_ANY(guest_record, saved.at),
+                F_OPTIONAL(F_UINT(guest_record, ending, ENDING_WITH_HOST))))));
 /* clang-format on */
 
 static const struct codec *const codec_of[GUEST_ROWS] = {

@@ -65,6 +65,13 @@ struct guest_saved {
     vi_time at;  /* of the order, by the wall clock */
 };
 
+/* Why a guest that is wanted to run has lost its domain. The numbers are stored. */
+enum guest_ending {
+    ENDING_UNKNOWN,   /* it hasn't, or a power cut or a crash was the cause */
+    ENDING_OWN,       /* it has powered itself off, or `xl` has ended it: a boot leaves it off */
+    ENDING_WITH_HOST, /* a shutdown of this host has asked it to power off */
+};
+
 /* Only the owner may run the guest. */
 struct guest_owner {
     bool known; /* else it is this host's, and has never migrated */
@@ -98,6 +105,8 @@ struct guest_record {
 
     enum guest_want want;
     struct vi_id boot; /* the latest boot of this host in which it was seen running */
+    /* This isn't kept as WANT_STOP, which would stop a domain that `xl restore` brings back. */
+    enum guest_ending ending;
     /* This host has begun to start it. So a paused domain of it is ours, and nobody else's who is
      * just restoring it from a file. */
     bool begun;

@@ -22,6 +22,14 @@ static bool is_restarted(struct daemon *d, const struct kept_guest *g)
            !guest_has_fact(desc.options, FACT_CRASH_ENDS);
 }
 
+static bool powers_off_for_good(const struct daemon *d, const struct kept_guest *g)
+{
+    struct hv_description desc;
+
+    return !d->guests->host_shuts_down && !g->starting && g->is.ending == ENDING_UNKNOWN &&
+           guest_described(&g->is, &desc) && desc.on_poweroff != HV_ACT_RESTART;
+}
+
 void guests_shut_down(struct daemon *d, const struct hv_event *ev)
 {
     struct kept_guest *g = keeper_find(d->keeper, &ev->uuid);
@@ -29,6 +37,8 @@ void guests_shut_down(struct daemon *d, const struct hv_event *ev)
         return;
 
     g->watch.shut_down = ev->domid;
+    if (ev->reason == HV_POWEROFF && powers_off_for_good(d, g))
+        (void)keeper_set_ending(d->keeper, g, ENDING_OWN);
     if (ev->reason != HV_CRASH && ev->reason != HV_WATCHDOG)
         return;
 

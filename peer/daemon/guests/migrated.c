@@ -134,6 +134,26 @@ static void look_at_made(struct daemon *d, vi_time now, struct kept_guest *g)
         g->watch.missing = now;
 }
 
+/* Notices a guest that has come back, and a node that has ended without an event: `xl` has
+ * destroyed it, or it has powered off while this process didn't run. */
+static void follow_ending(struct daemon *d, vi_time now, struct kept_guest *g)
+{
+    bool is_gone = g->is.origin == ORIGIN_MADE && g->watch.missing &&
+                   now - g->watch.missing > KEEPER_GONE_FOR_GOOD &&
+                   vi_id_equal(&g->is.boot, &host_machine(d)->boot_id);
+    if (g->is.want != WANT_RUN || g->starting || (!is_gone && g->is.ending == ENDING_UNKNOWN))
+        return;
+
+    const struct guest_view v = guest_status(d->keeper, &g->is.uuid).view;
+    bool may_return = !v.known || v.reboots || v.migrating || v.fenced || g->crashes.down ||
+                      g->is.saved.phase != SAVE_NONE;
+
+    if (v.running && v.domid != g->watch.shut_down)
+        (void)keeper_set_ending(d->keeper, g, ENDING_UNKNOWN);
+    else if (is_gone && !may_return && g->is.ending == ENDING_UNKNOWN)
+        (void)keeper_set_ending(d->keeper, g, ENDING_OWN);
+}
+
 static void ended(struct daemon *d, struct kept_guest *g)
 {
     g->watch.missing = 0;
@@ -166,6 +186,7 @@ void guests_look(struct daemon *d, vi_time now)
             (void)keeper_off(d->keeper, g);
         if (g->is.origin == ORIGIN_MADE)
             look_at_made(d, now, g);
+        follow_ending(d, now, g);
         if (g->watch.stopped && g->is.want == WANT_STOP && !host_guest(d, &g->is.uuid))
             ended(d, g);
         if (!has_just_ended(d, g))

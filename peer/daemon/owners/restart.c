@@ -22,7 +22,7 @@ void grant_note_stop(struct daemon *d, const struct env *e, const struct vi_id *
     const struct kept_guest *k = host_find_by_id(d, guest, &g) ? g.kept : NULL;
     const struct expired_guest stop = {.until = e->grant.until};
     uint8_t b[16];
-    if (!k || k->is.want != WANT_RUN)
+    if (!k || k->is.want != WANT_RUN || k->is.ending == ENDING_OWN)
         return;
 
     bool has_powered_off =

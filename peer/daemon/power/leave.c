@@ -137,12 +137,15 @@ static void on_done(void *arg, int err, const char *detail)
                detail[0] ? detail : vi_strerror(err));
 }
 
-/* Starts again when the peer does, even if the host doesn't shut down after all. */
+/* Has the guest started at the next boot. A migrated guest starts when the peer does, even if the
+ * host doesn't shut down after all. */
 static void start_later(struct daemon *d, const struct vi_id *guest)
 {
     struct kept_guest *g = keeper_kept(d->keeper, guest, ORIGIN_MIGRATED);
     if (g)
         (void)keeper_start_later(d->keeper, g);
+    else if ((g = keeper_kept(d->keeper, guest, ORIGIN_MADE)))
+        (void)keeper_set_ending(d->keeper, g, ENDING_WITH_HOST);
 }
 
 /* NULL: there is no room. */
