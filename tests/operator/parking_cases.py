@@ -3,7 +3,7 @@ from pathlib import Path
 
 from burst_cases import equip, reboot
 from command import Command
-from scripts import SMALL, case, must
+from scripts import SMALL, case, create_with_xl, must
 from stage import call, clock, wait_for
 from turns import nodes_on
 
@@ -80,3 +80,18 @@ def jobs_wait_under_a_scheduler_that_cannot_park(world):
 
     must(world, clerk, "env stop long")
     assert short.end().ok, str(short)
+
+
+@case
+def other_guests_on_a_jobs_network_are_not_parked(world):
+    host = world.home[0]
+    prepare(world)
+    must(world, host, f"env create e --guests 1 {SMALL} --vcpus {CPUS - 2} --run-time 10h")
+    create_with_xl(world, host)
+    host.sim(f"load e-1 cpu={100 * (CPUS - 2)}")
+    host.sim("load plain cpu=60")
+    must(world, host, f"env create short --guests 1 {SMALL} --vcpus {CPUS - 2} --run-time 5m")
+    wait_for("the long job is parked", lambda: is_parked(world, "e"))
+
+    clock.sleep(30)
+    assert [node.name for node in nodes_on(host) if node.is_parked] == ["e-1"]

@@ -84,7 +84,7 @@ def jobs():
     for env in STEPS:
         first.violin(f"env create {env}")
 
-    nodes = ((second, "long", "long1"), (first, "long", "long2"), (first, "short", "short1"))
+    nodes = ((second, "long", "long-1"), (first, "long", "long-2"), (first, "short", "short-1"))
     for n, (host, env, name) in enumerate(nodes, 1):
         wait_for("its bridge", lambda: any(x["name"] == env and "bridge" in x for x in host.json("env list")))
         host.create(name, bridge(host, env), f"00:16:3e:09:00:0{n}", MEMORY, MEMORY,
@@ -96,9 +96,9 @@ def jobs():
 
 def undisturbed():
     """The outcomes of the short and the long job."""
-    short, long = Job(first, "short1", STEPS["short"]), Job(second, "long1", STEPS["long"])
+    short, long = Job(first, "short-1", STEPS["short"]), Job(second, "long-1", STEPS["long"])
     outcomes = short.outcome(first), long.outcome(second)
-    second.sh("xl destroy long1")
+    second.sh("xl destroy long-1")
     return outcomes
 
 
@@ -109,19 +109,19 @@ def in_turns():
         host.violin("mode auto")
     for env, run_time in RUN_TIME.items():
         first.violin(f"env priority {env} --run-time {run_time}")
-    long = Job(first, "long2", STEPS["long"])
+    long = Job(first, "long-2", STEPS["long"])
     wait_for("the long job has its turn", lambda: states() == {"long": "running"})
 
     before, began = dom0_seconds(first), time.monotonic()
-    short = Job(first, "short1", STEPS["short"])
+    short = Job(first, "short-1", STEPS["short"])
     wait_for("the long job is parked", lambda: states() == {"short": "running", "long": "parked"})
     figures = {"parked_after_s": round(time.monotonic() - began)}
-    wait_for("its node is paused", lambda: is_parked(first, "long2"))
+    wait_for("its node is paused", lambda: is_parked(first, "long-2"))
 
     second.violin(f"undrain {second.name}")
-    wait_for("its copy begins", lambda: copies([second], "long2"))
-    assert is_parked(first, "long2"), "it doesn't migrate while it is parked"
-    wait_for("it runs on the other host", lambda: running([second], "long2"), 600, 5)
+    wait_for("its copy begins", lambda: copies([second], "long-2"))
+    assert is_parked(first, "long-2"), "it doesn't migrate while it is parked"
+    wait_for("it runs on the other host", lambda: running([second], "long-2"), 600, 5)
     figures["resumed_after_s"] = round(time.monotonic() - began)
     assert not short.ended(first), figures
 

@@ -76,7 +76,8 @@ def start_spinner(name, run_time):
     """Starts a job of one guest that only spins, and that QEMU plays fast."""
     host.violin(f"env create {name} --run-time {run_time}")
     interface = f"bridge={wait_for('its bridge', lambda: bridge(host, name))}"
-    host.xl_create(name, f'name = "{name}"\ntype = "pv"\nmemory = 16\nkernel = "/mnt/spinner"\nvif = ["{interface}"]\n')
+    node = f"{name}-1"
+    host.xl_create(node, f'name = "{node}"\ntype = "pv"\nmemory = 16\nkernel = "/mnt/spinner"\nvif = ["{interface}"]\n')
 
 
 def result_in(said):
@@ -173,11 +174,11 @@ def parks():
     percents = host.cpu_percents(60 * MINUTES)
     assert "STATUS" not in host.ask("long-head", "cat /tmp/said"), f"the job has ended while it was parked: {percents}"
     assert states() == {"short": "running", "third": "parked", "second": "parked", "long": "parked"}
-    host.sh("for guest in second third short; do xl destroy $guest; done")
+    host.sh("for job in second third short; do xl destroy $job-1; done")
     result = result_of_lammps()
 
-    figures = {"parked_s": 60 * MINUTES, "running_pct": percents["short"], "dom0_pct": percents["Domain-0"],
-               "parked_pct": round(sum(percents[guest] for guest in (*NODES, "second", "third")), 2),
+    figures = {"parked_s": 60 * MINUTES, "running_pct": percents["short-1"], "dom0_pct": percents["Domain-0"],
+               "parked_pct": round(sum(percents[guest] for guest in (*NODES, "second-1", "third-1")), 2),
                "longest_gap_s": max(gap for node in NODES for gap in longest_gaps_s(node, VCPUS)),
                "pings": host.ask("long-head", "tail -n 2 /tmp/pings")}
     print(figures, flush=True)

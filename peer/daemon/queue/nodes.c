@@ -17,16 +17,18 @@ static bool is_of_job(struct daemon *d, const struct env *e, const struct vi_id 
     return e && e->migration.run_time_s && visitor_or_own_env(d, guest);
 }
 
-static bool is_head(const struct daemon *d, const struct vi_id *guest)
+/* Returns whether the guest is no node of its environment, so that it is treated like the head. A
+ * guest of `xl` is a node if it has a node's name, as it is for a grant. */
+static bool is_like_head(const struct daemon *d, const struct env *e, const struct hv_guest *g)
 {
-    const struct kept_guest *kept = keeper_find(d->keeper, guest);
+    const struct kept_guest *made = keeper_kept(d->keeper, &g->uuid, ORIGIN_MADE);
 
-    return kept && kept->is.head;
+    return made ? made->is.head : grant_node_number(e->def.name, g->name) <= 0;
 }
 
 bool queue_places(struct daemon *d, const struct hv_guest *g, const struct env *e)
 {
-    return is_of_job(d, e, &g->uuid) && !is_head(d, &g->uuid) && !e->n_rules &&
+    return is_of_job(d, e, &g->uuid) && !is_like_head(d, e, g) && !e->n_rules &&
            queue_here(d, &e->def.id).has_turn;
 }
 
@@ -87,7 +89,7 @@ static bool describe(struct daemon *d, const struct found_guest *g, struct turn_
 
     *out = (struct turn_guest){g->uuid, e->def.id, .is_of_job = is_of_job(d, e, &g->uuid)};
     if (out->is_of_job) {
-        out->is_head = is_head(d, &g->uuid);
+        out->is_head = is_like_head(d, e, g->listed);
         out->is_migrating = host_is_moving(d, &g->uuid);
     }
     describe_running(d, g, out);
