@@ -27,8 +27,6 @@
 #define ENVMOVE_WHOLE_MAX    6900  /* bytes of a message */
 #define ENVMOVE_PART         1150  /* of them in one datagram */
 #define ENVMOVE_PARTIALS     96    /* messages that lack parts; a new one replaces the oldest */
-/* An ASK of this round asks for nothing, and gets no answer. */
-#define ENVMOVE_PROBE 60000
 
 #define ENVMOVE_AGAIN    (1 * VI_SEC) /* between two repetitions of a message */
 #define ENVMOVE_LOOK_FOR (4 * VI_SEC)

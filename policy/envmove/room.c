@@ -709,8 +709,7 @@ static void asked(struct envmoves *s, vi_time now, const struct vi_id *from,
 {
     struct envmove_room *r = find(s, &m->move);
     struct vi_id domain;
-    if (s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) != ENVMOVE_FOREIGN ||
-        m->round == ENVMOVE_PROBE)
+    if (s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) != ENVMOVE_FOREIGN)
         return;
     if (r && !vi_id_equal(&r->domain, &domain))
         return; /* only the domain that asked may use it */

@@ -16,11 +16,9 @@
 #include "peer/daemon/handover/scans.h"
 #include "peer/daemon/host/gone.h"
 
-/* The bits of the answer to CALL_OFFERS. Every host sets those of TAKES_ALL: it takes guests that
- * are off or locked, and disks with demands or snapshots. */
-#define TAKES_ALL 0x57
-#define HAS_POOL  0x08
-#define TRIES     0x80 /* it answers CALL_TRIAL */
+/* The bits of the answer to CALL_OFFERS. */
+#define HAS_POOL 0x08
+#define TRIES    0x80 /* Every host answers CALL_TRIAL, but a source may look for this bit first. */
 
 #define ANNOUNCE_EVERY (POLICY_CROWDS_FOR / 3)
 
@@ -37,7 +35,6 @@ struct beginning {
     enum handover_off off;
     int unanswered;                 /* the error of CALL_OFFERS; 0: the destination has answered */
     bool lacks_pool;                /* so it has said */
-    bool tries;                     /* the same */
     enum envmove_obstacle obstacle; /* what a trial's failure would be due to now */
     bool given_up;   /* it is off the list, and only awaits the answers to its questions */
     uint64_t own_kb; /* 0: as in the list of guests */
@@ -332,11 +329,10 @@ static void on_tried(void *arg, int err, const uint8_t *body, size_t len)
     end_trial(b, &r);
 }
 
-/* If the destination takes no trials, its checks are left to the migration itself. */
 static void try_at_destination(struct beginning *b, const struct handover_guest *guest)
 {
     uint8_t question[HANDOVER_RECORD_MAX];
-    int len = b->tries ? handover_guest_encode(guest, question, sizeof question) : VI_EUNSUPPORTED;
+    int len = handover_guest_encode(guest, question, sizeof question);
 
     if (len < 0)
         end_trial(b, &(struct trial_result){0});
@@ -473,7 +469,6 @@ static void take_offers(struct beginning *b, int err, const uint8_t *body, size_
 {
     b->unanswered = err;
     b->lacks_pool = !err && !(len && body[0] & HAS_POOL);
-    b->tries = !err && len && body[0] & TRIES;
 }
 
 /* Silence or a refusal doesn't end the migration, because its offer is repeated for a while. */
@@ -716,7 +711,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 
 int handover_offers_answer(const struct daemon *d, uint8_t *out)
 {
-    out[0] = TAKES_ALL | TRIES | (d->cfg.disk_pool[0] ? HAS_POOL : 0);
+    out[0] = TRIES | (d->cfg.disk_pool[0] ? HAS_POOL : 0);
     return 1;
 }
 

@@ -108,36 +108,27 @@ static void take_piece(struct remote_call *r, const struct remote_answer *a)
         pass_on(r, a);
 }
 
-/* Returns the question's length, or VI_EFULL. */
+/* Returns the question's length. QUESTION_MAX has space for the largest. */
 static int encode_question(const struct remote_call *r, uint8_t *out)
 {
     struct remote_question q = r->q;
 
+    q.takes_long = true;
     if (r->has_begun || vi_id_is_zero(&q.run)) {
         q.method[0] = '\0';
         q.n_params = 0;
     }
-    return encode_as(remote_question, &q, out, q.takes_long ? QUESTION_MAX : CALL_BODY_MAX);
+    return encode_as(remote_question, &q, out, QUESTION_MAX);
 }
 
 /* Notes what the first answer says of the other host's process. */
 static void learn_run(struct remote_call *r, const struct remote_answer *a)
 {
-    const struct rpc_caller *by = a->audits ? rpc_caller(r->call) : NULL;
-    uint8_t question[QUESTION_MAX];
+    const struct rpc_caller *by = rpc_caller(r->call);
 
-    if (!a->takes_long && r->q.n_params > REMOTE_SHORT_PARAMS) {
-        give_up(r, VI_EVERSION, CALL_UNKNOWN);
-        return;
-    }
     r->q.run = a->run;
-    r->q.takes_long = a->takes_long;
     snprintf(r->q.user, sizeof r->q.user, "%s", by ? by->user : "");
     snprintf(r->q.address, sizeof r->q.address, "%s", by ? by->address : "");
-
-    /* If the question has no space for the user, only this host's record names them. */
-    if (encode_question(r, question) < 0)
-        r->q.user[0] = r->q.address[0] = '\0';
 }
 
 static void begin_anew(struct remote_call *r)
@@ -148,7 +139,6 @@ static void begin_anew(struct remote_call *r)
     r->q.offset = 0;
     r->q.run = (struct vi_id){0};
     r->q.user[0] = r->q.address[0] = '\0';
-    r->q.takes_long = false;
 }
 
 static void take_answer(struct remote_call *r, const struct remote_answer *a)

@@ -11,7 +11,7 @@
 
 _Static_assert(REMOTE_RESULT_MAX >= RPC_RESULT_MAX, "every result can be fetched");
 _Static_assert(REMOTE_PARAMS_MAX >= 2 * RPC_REQUEST_MAX, "every call can be passed on");
-_Static_assert(REMOTE_SHORT_PIECE >= VI_FAILURE_PACKED, "a refusal is one piece");
+_Static_assert(REMOTE_PIECE >= VI_FAILURE_PACKED, "a refusal is one piece");
 
 static void on_result(void *arg, int err, const void *bytes, size_t len)
 {
@@ -57,12 +57,11 @@ static int encode_piece(const struct outcome *o, const struct remote_question *q
                         struct remote_answer *a, uint8_t *out)
 {
     size_t left = q->offset < o->len ? o->len - q->offset : 0;
-    size_t most = q->takes_long ? REMOTE_PIECE : REMOTE_SHORT_PIECE;
 
     a->state = !o->over ? REMOTE_WORKS : o->err ? REMOTE_FAILED : REMOTE_DONE;
     a->code = (unsigned)-o->err;
     a->total = (uint32_t)o->len;
-    a->n = left < most ? left : most;
+    a->n = left < REMOTE_PIECE ? left : REMOTE_PIECE;
     if (a->n)
         a->piece = o->bytes + q->offset;
     return encode_as(remote_answer, a, out, CALL_LONG_MAX);

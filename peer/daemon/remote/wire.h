@@ -13,9 +13,6 @@
 #define REMOTE_PARAMS_MAX (128U << 10)
 #define REMOTE_PIECE      (256U << 10) /* so that it comes within CALL_LONGEST over a slow link */
 #define REMOTE_RESULT_MAX (7U << 20)
-/* For a host that doesn't say `takes_long`. */
-#define REMOTE_SHORT_PARAMS 860
-#define REMOTE_SHORT_PIECE  920
 
 struct remote_question {
     struct vi_id id, run;
@@ -23,8 +20,8 @@ struct remote_question {
     char method[REMOTE_METHOD]; /* "": the call has begun already */
     const uint8_t *params;
     size_t n_params;
-    char user[96], address[48]; /* as in struct rpc_caller; only for a host that `audits` */
-    bool takes_long;            /* only for a host that has said the same */
+    char user[96], address[48]; /* as in struct rpc_caller */
+    bool takes_long;            /* always true, since a host may send short pieces otherwise */
 };
 
 enum remote_state {
@@ -42,7 +39,8 @@ struct remote_answer {
     uint32_t total;
     const uint8_t *piece;
     size_t n;
-    bool audits, takes_long;
+    bool audits, takes_long; /* always true, since an asker may leave out its user or long
+                                parameters otherwise */
 };
 
 extern const struct codec remote_question_codec, remote_answer_codec;

@@ -18,7 +18,9 @@
 static struct vi_rng rng;
 static struct outcomes outcomes;
 
-/* The largest short ones fit a datagram, too, and no part of one is taken for a message. */
+#define SHORT 860 /* bytes of parameters, or of a piece */
+
+/* Short ones fit a datagram, and no part of one is taken for a message. */
 static void test_calls_come_back(void **unused)
 {
     uint8_t b[CALL_BODY_MAX], bytes[CALL_BODY_MAX];
@@ -32,7 +34,7 @@ static void test_calls_come_back(void **unused)
         vi_rng_id(&rng, &q.id);
         q.offset = REMOTE_RESULT_MAX - i;
         memset(q.method, 'm', REMOTE_METHOD - 1);
-        q.n_params = i ? vi_rng_below(&rng, REMOTE_SHORT_PARAMS) : REMOTE_SHORT_PARAMS;
+        q.n_params = i ? vi_rng_below(&rng, SHORT) : SHORT;
         vi_rng_bytes(&rng, bytes, sizeof bytes);
         q.params = bytes;
         int n = encode_as(remote_question, &q, b, sizeof b);
@@ -47,7 +49,7 @@ static void test_calls_come_back(void **unused)
         a.state = REMOTE_FAILED;
         a.code = 1 + i;
         a.total = REMOTE_RESULT_MAX;
-        a.n = i ? vi_rng_below(&rng, REMOTE_SHORT_PIECE) : REMOTE_SHORT_PIECE;
+        a.n = i ? vi_rng_below(&rng, SHORT) : SHORT;
         a.piece = bytes;
         a.audits = a.takes_long = true;
         n = encode_as(remote_answer, &a, b, sizeof b);
