@@ -1,34 +1,32 @@
 /* Answers what-if questions. See plan.h. */
 #include "policy/plan.h"
 
-#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "policy/host/host.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define AT_ONCE 2 /* guests that leave a host in one evaluation, as in drain.c */
 
 /* ---- hosts as the policy sees them ---- */
 
-static struct policy_peer peer_of(const struct plan_host *h)
+static struct place_host after_moves(const struct plan_host *h)
 {
-    struct policy_peer x = {.id = h->id};
-    x.load.capacity_pct = h->capacity_pct;
+    struct place_host x = h->is;
+
+    x.load.lasting_pct += h->pct_after - h->is.load.demand_pct;
     x.load.demand_pct = h->pct_after;
-    x.load.total_kb = h->total_kb;
     x.load.free_kb = h->free_after_kb > 0 ? (uint64_t)h->free_after_kb : 0;
-    x.load.io = h->io;
-    x.load.arrivals = h->arrivals;
-    x.load.draining = h->draining || h->without;
+    x.load.draining |= h->without;
+    x.age = h->known ? 0 : VI_NEVER;
     return x;
 }
 
 static struct policy_needs needs_of(const struct plan_guest *g)
 {
-    return (struct policy_needs){.kb = g->changed || g->kb > g->size_kb ? g->kb : g->size_kb,
-                                 .pct = g->pct};
+    return (struct policy_needs){
+        .kb = g->extra_kb + (g->changed || g->kb > g->size_kb ? g->kb : g->size_kb), .pct = g->pct};
 }
 
 static double cost_of(const struct policy *p, const struct plan_guest *g)
@@ -58,15 +56,26 @@ static void take_place(struct policy_plan *plan, const struct plan_guest *g)
     struct policy_place *at = &plan->place[g - plan->guest];
     at->env = g->env;
     at->guest = g->uuid;
-    at->host = g->host < PLAN_HOSTS ? plan->host[g->host].id : elsewhere;
+    at->host = g->host < PLAN_HOSTS ? plan->host[g->host].is.id : elsewhere;
     policy_rule_tag(&g->uuid, at->tag);
 }
 
-static const struct policy_rule *ruled_out(const struct policy *p, const struct policy_plan *plan,
-                                           const struct plan_guest *g, unsigned host)
+/* Describes a guest for the matcher, as its own host would. */
+static struct place_guest describe(const struct policy *p, struct policy_plan *plan,
+                                   const struct plan_guest *g)
 {
-    struct policy_rules r = rules_of(p, plan);
-    return policy_rule_against(&r, &g->env, plan->place[g - plan->guest].tag, &plan->host[host].id);
+    unsigned at = (unsigned)(g - plan->guest);
+    struct place_guest asks = g->asks;
+
+    asks.kb = needs_of(g).kb;
+    asks.pct = g->pct;
+    asks.env = g->env;
+    memcpy(asks.tag, plan->place[at].tag, sizeof asks.tag);
+    asks.rules = rules_of(p, plan);
+    policy_add_limits(p, plan->host[g->host].is.load.capacity_pct, &asks);
+    if (plan->exclusions)
+        asks.n_exclusions = plan->exclusions(plan, at, &asks.exclusion);
+    return asks;
 }
 
 /* Returns NULL, or why the guest stays where it is. */
@@ -77,48 +86,25 @@ static const char *kept_here(const struct policy *p, const struct policy_plan *p
     const struct policy_rule *rule;
     if (!g->movable || !g->running)
         return g->why[0] ? g->why : "it does not run";
-    rule = policy_rule_pins(&r, &g->env, plan->place[g - plan->guest].tag, &plan->host[g->host].id);
+    rule =
+        policy_rule_pins(&r, &g->env, plan->place[g - plan->guest].tag, &plan->host[g->host].is.id);
     return rule ? policy_rule_text(rule, text) : NULL;
 }
 
-/* Why a host that has room doesn't get a guest. */
-struct obstacle {
-    const struct policy_rule *rule; /* a rule forbids it */
-    bool unsuited;                  /* the guest can't run there */
-};
-
-/* Returns the least utilised host with room, except those in `chosen`, or PLAN_NOBODY. */
-static unsigned destination(const struct policy *p, const struct policy_plan *plan,
-                            const struct plan_guest *g, bool crowds, const bool *chosen,
-                            struct obstacle *o)
+/* Chooses another host as a drain does. The hosts in `chosen`, which may be NULL, count as busy. */
+static struct place_choice destination(const struct policy *p, struct policy_plan *plan,
+                                       const struct plan_guest *g, bool crowds, const bool *chosen)
 {
-    struct policy_needs needs = needs_of(g);
-    unsigned best = PLAN_NOBODY;
-    double least = INFINITY;
-    needs.crowds = crowds;
-    *o = (struct obstacle){0};
+    struct place_guest asks = describe(p, plan, g);
+
+    asks.crowds = crowds;
     for (unsigned i = 0; i < plan->n_hosts; i++) {
-        struct policy_peer peer = peer_of(&plan->host[i]);
-        double u = policy_utilisation(&peer.load, &needs);
-        const struct policy_rule *against;
-        if (i == g->host || !plan->host[i].known || (chosen && chosen[i]) ||
-            policy_peer_full(p, &peer, &needs))
-            continue;
-        if (g->unsuited >> i & 1) {
-            o->unsuited = true;
-            continue;
-        }
-        against = ruled_out(p, plan, g, i);
-        if (against) {
-            o->rule = against;
-            continue;
-        }
-        if (u < least) {
-            least = u;
-            best = i;
-        }
+        plan->after[i] = after_moves(&plan->host[i]);
+        plan->after[i].load.draining |= i == g->host;
+        if (chosen) /* guests that are arriving now are there by the next evaluation */
+            plan->after[i].load.arrivals = chosen[i] ? asks.arrivals_max : 0;
     }
-    return best;
+    return place_for_drain(&asks, plan->after, plan->n_hosts, true);
 }
 
 static void leave(struct policy_plan *plan, struct plan_guest *g)
@@ -133,7 +119,7 @@ static void leave(struct policy_plan *plan, struct plan_guest *g)
 static struct policy_pace pace_of(const struct policy *p, const struct policy_plan *plan,
                                   const struct plan_guest *g, unsigned to)
 {
-    const struct vi_id *a = &plan->host[g->host].id, *b = &plan->host[to].id;
+    const struct vi_id *a = &plan->host[g->host].is.id, *b = &plan->host[to].is.id;
     const struct vi_id *other = vi_id_equal(a, &plan->self)   ? b
                                 : vi_id_equal(b, &plan->self) ? a
                                                               : NULL;
@@ -154,14 +140,15 @@ static bool move(const struct policy *p, struct policy_plan *plan, struct plan_g
         return false;
     }
     m = &plan->move[plan->n_moves++];
-    *m = (struct plan_move){.guest = (unsigned)(g - plan->guest),
-                            .from = g->host,
-                            .to = to,
-                            .cost_s = cost_of(p, g),
-                            .carry_s = policy_pace_seconds(&pace, g->size_kb, g->disk_kb),
-                            .pace = pace,
-                            .makes_room = makes_room,
-                            .crowds = !served_fits(there->capacity_pct, there->pct_after, g->pct)};
+    *m = (struct plan_move){
+        .guest = (unsigned)(g - plan->guest),
+        .from = g->host,
+        .to = to,
+        .cost_s = cost_of(p, g),
+        .carry_s = policy_pace_seconds(&pace, g->size_kb, g->disk_kb),
+        .pace = pace,
+        .makes_room = makes_room,
+        .crowds = !served_fits(there->is.load.capacity_pct, there->pct_after, g->pct)};
     leave(plan, g);
     g->charged_kb = needs_of(g).kb;
     there->free_after_kb -= (int64_t)g->charged_kb;
@@ -179,16 +166,15 @@ static void stay(struct plan_guest *g, const char *why)
         snprintf(g->why, sizeof g->why, "%s", why);
 }
 
-/* Notes that the guest finds no place. */
-static void no_place(struct plan_guest *g, const char *why, const struct obstacle *o)
+/* Notes that the guest finds no place: for the obstacle if there is one, and else for `why`. */
+static void no_place(struct plan_guest *g, const char *why, struct place_verdict obstacle)
 {
-    char all[sizeof g->why];
-    if (o->rule) {
-        snprintf(all, sizeof all, "%.78s keeps it from where there is room", RULE_TEXT_OF(o->rule));
-        why = all;
-    } else if (o->unsuited)
-        why = g->unsuited_why;
-    stay(g, why);
+    g->stuck = true;
+    if (obstacle.rule)
+        snprintf(g->why, sizeof g->why, "%.78s keeps it from where there is room",
+                 RULE_TEXT_OF(obstacle.rule));
+    else
+        snprintf(g->why, sizeof g->why, "%s", obstacle.reason ? PLACE_TEXT_OF(obstacle) : why);
 }
 
 /* ---- an environment goes to another domain ---- */
@@ -224,42 +210,39 @@ static bool solves(const struct plan_host *h, const struct plan_guest *g)
     uint64_t short_kb = h->free_after_kb < 0 ? (uint64_t)-h->free_after_kb : 0;
     if (g->charged_kb < short_kb)
         return false;
-    return unserved(h->pct_after - g->pct, h->capacity_pct) <=
-           unserved(h->pct_after, h->capacity_pct) * 0.5;
+    return unserved(h->pct_after - g->pct, h->is.load.capacity_pct) <=
+           unserved(h->pct_after, h->is.load.capacity_pct) * 0.5;
 }
 
 static bool is_short(const struct plan_host *h)
 {
-    return h->free_after_kb < 0 || h->pct_after > h->capacity_pct;
+    return h->free_after_kb < 0 || h->pct_after > h->is.load.capacity_pct;
 }
 
 static void relieve(const struct policy *p, struct policy_plan *plan, struct plan_guest *hungry)
 {
     unsigned at = hungry->host;
     struct plan_guest *best = NULL;
-    struct obstacle o, of_hungry = {0};
     unsigned to = PLAN_NOBODY;
     if (at >= PLAN_HOSTS || plan->host[at].without || !is_short(&plan->host[at]))
         return;
     for (unsigned i = 0; i < plan->n_guests; i++) {
         struct plan_guest *g = &plan->guest[i];
         char text[POLICY_RULE_TEXT];
-        unsigned there;
         if (g->host != at || g->by_order || kept_here(p, plan, g, text) ||
             !solves(&plan->host[at], g) || (best && cost_of(p, g) >= cost_of(p, best)))
             continue;
-        there = destination(p, plan, g, false, NULL, &o);
-        if (g == hungry)
-            of_hungry = o;
-        if (there != PLAN_NOBODY) {
+
+        const struct place_host *there = destination(p, plan, g, false, NULL).host;
+        if (there) {
             best = g;
-            to = there;
+            to = (unsigned)(there - plan->after);
         }
     }
     if (!best) {
         no_place(hungry,
                  "its host has no room for that, and migrating another guest would not help",
-                 &of_hungry);
+                 destination(p, plan, hungry, false, NULL).obstacle);
         return;
     }
     snprintf(best->why, sizeof best->why, "%s",
@@ -297,20 +280,22 @@ static bool turn(const struct policy *p, struct policy_plan *plan, unsigned host
     while (left < AT_ONCE && (g = largest(plan, host, seen))) {
         char text[POLICY_RULE_TEXT];
         const char *kept = kept_here(p, plan, g, text);
-        struct obstacle o;
-        unsigned to;
         seen[g - plan->guest] = true;
         if (kept) {
             stay(g, kept);
             continue;
         }
-        bool crowds = destination(p, plan, g, false, NULL, &o) == PLAN_NOBODY;
-        to = destination(p, plan, g, crowds, crowds ? NULL : chosen, &o);
-        if (to == PLAN_NOBODY && left == 0)
-            /* otherwise another guest may be on its way there now */
-            no_place(g, "no other host has room for it", &o);
-        if (to == PLAN_NOBODY || chosen[to])
+
+        struct place_choice c = destination(p, plan, g, false, chosen);
+        bool crowds = !c.host && !c.busy;
+        if (crowds)
+            c = destination(p, plan, g, true, chosen);
+        if (!c.host && !c.busy && left == 0) /* else the guests that have left may make way */
+            no_place(g, "no other host has room for it", c.obstacle);
+        if (!c.host)
             continue;
+
+        unsigned to = (unsigned)(c.host - plan->after);
         snprintf(g->why, sizeof g->why, "its host is to be empty%s",
                  crowds ? ", and no host has free CPUs for it" : "");
         if (!move(p, plan, g, to, false))
@@ -324,10 +309,6 @@ static bool turn(const struct policy *p, struct policy_plan *plan, unsigned host
 static void empty(const struct policy *p, struct policy_plan *plan)
 {
     bool more = true;
-    /* guests that are arriving now are there by the next turn */
-    for (unsigned i = 0; i < plan->n_hosts; i++)
-        if (plan->host[i].known)
-            plan->host[i].arrivals = 0;
     while (more) {
         more = false;
         for (unsigned i = 0; i < plan->n_hosts; i++)
@@ -345,12 +326,13 @@ static unsigned bins_of(const struct policy *p, const struct policy_plan *plan,
     for (unsigned i = 0; i < plan->n_hosts && n < ENVMOVE_HOSTS; i++) {
         const struct plan_host *h = &plan->host[i];
         struct envmove_bin *b = &bins[n];
-        if (!h->known || h->without || h->draining)
+        if (!h->known || h->without || h->is.load.draining)
             continue;
         memset(b, 0, sizeof *b);
-        b->id = h->id;
+        b->id = h->is.id;
         b->free_kb = h->free_after_kb > 0 ? (uint64_t)h->free_after_kb : 0;
-        b->free_pct = h->capacity_pct > h->pct_after ? h->capacity_pct - h->pct_after : 0;
+        b->free_pct =
+            h->is.load.capacity_pct > h->pct_after ? h->is.load.capacity_pct - h->pct_after : 0;
         b->arrivals = ENVMOVE_GUESTS;
         for (unsigned k = 0; k < plan->n_guests && b->n < ENVMOVE_SEEN; k++) {
             const struct plan_guest *g = &plan->guest[k];
@@ -392,9 +374,12 @@ static bool allowed(const struct policy *p, struct policy_plan *plan,
             i < found->n_shifts ? guest_of(plan, &found->shift[i].guest) : of[i - found->n_shifts];
         unsigned to =
             host_of[i < found->n_shifts ? found->shift[i].to : found->place[i - found->n_shifts]];
-        all &= !g || (!ruled_out(p, plan, g, to) && !(g->unsuited >> to & 1));
-        if (g)
-            plan->place[g - plan->guest].host = plan->host[to].id;
+        if (!g)
+            continue;
+
+        struct place_guest asks = describe(p, plan, g);
+        all &= !place_permits(&asks, &plan->host[to].is).reason;
+        plan->place[g - plan->guest].host = plan->host[to].is.id;
     }
     memcpy(plan->place, before, plan->n_guests * sizeof before[0]);
     return all;
@@ -462,9 +447,9 @@ void policy_plan(const struct policy *p, struct policy_plan *plan)
     plan->leaving_pct = 0;
     plan->cut = false;
     for (unsigned i = 0; i < plan->n_hosts; i++) {
-        plan->host[i].free_after_kb = plan->host[i].free_kb;
-        plan->host[i].pct_after = plan->host[i].pct;
-        plan->host[i].guests_after = plan->host[i].guests;
+        plan->host[i].free_after_kb = (int64_t)plan->host[i].is.load.free_kb;
+        plan->host[i].pct_after = plan->host[i].is.load.demand_pct;
+        plan->host[i].guests_after = plan->host[i].is.load.guests;
     }
     for (unsigned i = 0; i < plan->n_guests; i++)
         take_in(plan, &plan->guest[i]);

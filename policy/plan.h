@@ -2,9 +2,8 @@
  * environment left? It says which migrations the policy would make, in which order, and which
  * guests would find no place. Pure; nothing is changed.
  *
- * It uses the policy's own rules: who leaves a drained host (drain.c), where a guest has room
- * (move.c), where the environments' rules allow it (rules.h), and what a migration costs. The
- * caller hands in the present state of the hosts.
+ * It chooses hosts with the matcher's functions for a drain (policy/place/), and has no effects.
+ * The caller hands in the present state of the hosts.
  *
  * It is a forecast. For a real migration three random hosts are asked, but here all are
  * considered. */
@@ -14,7 +13,7 @@
 #include "policy/envmove/envmove.h"
 #include "policy/host/host.h"
 
-#define PLAN_HOSTS  64   /* further ones are ignored; not more than `unsuited` has bits */
+#define PLAN_HOSTS  64   /* further ones are ignored */
 #define PLAN_GUESTS 2048 /* on all hosts together */
 #define PLAN_MOVES  256
 #define PLAN_NOBODY UINT32_MAX
@@ -37,24 +36,19 @@ struct plan_guest {
     unsigned host; /* in: where it is; out: where it would be; PLAN_HOSTS: in the other domain */
     bool stuck;    /* out: it should migrate, but finds no place */
     char why[120]; /* in: why it can't migrate; out: why it is stuck, or why it migrates */
-    /* The hosts where it can't run, by their indexes as bits, and why it can't run on one of
-     * them. */
-    uint64_t unsuited;
-    char unsuited_why[120];
+    /* Its `vcpus`, `disk_kb`, `is_visitor`, `standby` and `receiver`. The planner adds the rest. */
+    struct place_guest asks;
+    uint64_t extra_kb;   /* as in struct policy_guest */
     uint64_t charged_kb; /* used by the planner: memory that its host counts for it */
 };
 
 struct plan_host {
-    struct vi_id id;
-    bool known;   /* the host has answered; otherwise it accepts no guests and keeps its own */
-    bool without; /* the question is what happens without this host */
-    bool draining;
-    struct policy_io io;
-    double capacity_pct;
-    double pct, pct_after; /* CPU that its guests want */
-    uint64_t total_kb;
-    int64_t free_kb, free_after_kb; /* < 0: the host is short */
-    unsigned arrivals, guests, guests_after;
+    struct place_host is;
+    bool known;       /* the host has answered; otherwise it accepts no guests and keeps its own */
+    bool without;     /* the question is what happens without this host */
+    double pct_after; /* CPU that its guests want */
+    int64_t free_after_kb; /* < 0: the host is short */
+    unsigned guests_after;
 };
 
 struct plan_move {
@@ -77,6 +71,10 @@ struct policy_plan {
     /* In: the rules of all environments, which belong to the caller. NULL: those of p's last
      * snapshot. */
     const struct policy_rules *rules;
+    /* In: as in struct policy_config, for a guest of any host. May be NULL. */
+    unsigned (*exclusions)(struct policy_plan *plan, unsigned guest,
+                           const struct place_exclusion **out);
+    struct place_host after[PLAN_HOSTS];    /* used by the planner */
     struct policy_place place[PLAN_GUESTS]; /* used by the planner: the places that rules look at */
     /* About guests that leave for another domain. */
     unsigned leaving, pinned;

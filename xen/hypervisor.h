@@ -182,6 +182,7 @@ struct hv_host {
     char kind[16];        /* "libxl" or "simulated" */
     char version[32];
     uint32_t cpus, cores;       /* each thread of a core is a CPU; cores is 0 if it isn't known */
+    uint32_t pool_cpus;         /* of the CPU pool that gets new guests; 0: all, or not known */
     uint32_t cpu_mhz;           /* the nominal clock rate; 0: not known */
     uint8_t cpu_kind;           /* the same for CPUs of one model; 0: not known */
     uint64_t total_kb, free_kb; /* free_kb is given to no domain */

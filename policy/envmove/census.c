@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "policy/host/host.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define CENSUS_FOR  (2 * ENVMOVE_LOOK_FOR)
 #define SPLIT_AFTER 2 /* counts in a row, since one may straddle the end of a move */

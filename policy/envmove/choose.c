@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "policy/envmove/envmove.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define ENVS       POLICY_ENVS /* a domain has no more */
 #define LEAST_LIFE VI_MIN

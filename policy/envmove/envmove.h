@@ -26,7 +26,7 @@
 #include "peer/base/id.h"
 #include "peer/base/rng.h"
 #include "policy/host/host.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 /* Most guests of one move. The policy leaves an environment with more; after an order they follow
  * in another move. */

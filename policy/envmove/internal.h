@@ -149,7 +149,7 @@ struct envmove_places {
     struct envmove_moving g[ENVMOVE_GUESTS];
 };
 
-/* What a guest would have on its place, in the terms of policy/host/job/served.h. */
+/* What a guest would have on its place, in the terms of policy/place/served.h. */
 struct envmove_offered {
     uint32_t speed;
     double sharing, limit_pct;

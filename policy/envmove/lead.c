@@ -12,7 +12,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/move_words.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define ATTEMPTS    6
 #define REPLANS_FOR (6 * VI_SEC) /* then a room that keeps an unfit place is given up */

@@ -16,7 +16,7 @@
 
 #include "peer/base/fail.h"
 #include "policy/envmove/envmove.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define SLACK_PCT 0.01 /* allows for rounding in messages */
 
@@ -90,13 +90,13 @@ static bool apart(const struct planner *p, const struct vi_id *guest, const stru
 static bool may_be(const struct planner *p, const struct vi_id *guest, const struct vi_id *env,
                    unsigned bin)
 {
-    struct policy_rules v;
-    uint8_t tag[POLICY_RULE_TAG];
     if (!p->rules || !p->rules->n)
         return true;
-    v = (struct policy_rules){.rule = p->rules->rule, .n = p->rules->n};
-    policy_rule_tag(guest, tag);
-    return !policy_rule_against(&v, env, tag, &p->ids[bin].id) && apart(p, guest, env, bin);
+
+    struct place_guest asks = {.env = *env, .rules = {.rule = p->rules->rule, .n = p->rules->n}};
+    policy_rule_tag(guest, asks.tag);
+    return !place_permits(&asks, &(struct place_host){.id = p->ids[bin].id}).reason &&
+           apart(p, guest, env, bin);
 }
 
 static bool takes(const struct planner *p, const struct envmove_item *it, unsigned bin)

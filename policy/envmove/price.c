@@ -3,7 +3,7 @@
 
 #include "policy/envmove/envmove.h"
 #include "policy/host/job/copy.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define UPKEEP_PCT 5.0  /* what the migration of an idle guest is worth */
 #define TALKS      64.0 /* KiB/s of each guest from which traffic counts */

@@ -19,8 +19,8 @@
 #include "peer/base/move_words.h"
 #include "peer/base/phrases.h"
 #include "policy/host/host.h"
-#include "policy/host/job/blocks.h"
-#include "policy/host/job/served.h"
+#include "policy/place/blocks.h"
+#include "policy/place/served.h"
 
 #define DROPPED_WITHIN (250 * VI_MSEC)
 

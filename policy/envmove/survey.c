@@ -11,7 +11,7 @@
 #include "peer/base/err.h"
 #include "policy/host/growth/standby.h"
 #include "policy/host/job/compare.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define OBSERVERS_LAST 1000 /* more than any part of a host that is free or lacking */
 

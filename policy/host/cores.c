@@ -4,7 +4,7 @@
 #include <math.h>
 
 #include "policy/host/job/job.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/payoff.h"
 
 #define PATIENCE   12 /* evaluations with shared cores before a guest leaves */
@@ -91,14 +91,15 @@ static double best_gain(struct policy *p, vi_time now, const struct guest_state 
     double most = 0;
 
     policy_needs_of(g, &needs);
+    const struct place_guest asks = policy_describe(p, g, &needs);
     for (unsigned i = 0; i < p->n_peers; i++) {
-        struct policy_peer q = p->peers[i];
+        struct place_host q = p->peers[i];
         if (g->in.has_standby && !policy_swaps(g, &q.id))
             continue;
 
         double with_it = gain(p, g, &q.id, &q.load);
         q.age = 0; /* the choice asks for a new summary if it needs one */
-        if (with_it > most && !policy_peer_unfit(p, now, g, &q, &needs) &&
+        if (with_it > most && !policy_peer_unfit(p, now, g, &q, &asks) &&
             !policy_io_unfit(p, g, &q.load, ""))
             most = with_it;
     }

@@ -5,7 +5,7 @@
 
 #include "policy/host/internal.h"
 #include "policy/host/job/capacity.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/shares.h"
 #include "policy/host/visitors.h"
 

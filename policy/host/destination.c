@@ -9,13 +9,12 @@
 #include "policy/host/job/compare.h"
 #include "policy/host/job/gather.h"
 #include "policy/host/job/job.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/job/speed.h"
 #include "policy/host/payoff.h"
 #include "policy/host/stranded.h"
 
 #define PROBE_TIME (5 * VI_SEC)
-#define SMALLER    0.9
 /* a guest for which no host has room is left out for this long, so that others are tried */
 #define NO_PLACE         (20 * VI_SEC)
 #define NO_PLACE_LASTING (2 * VI_MIN) /* in a shortage that lasts, more guests get their turn */
@@ -42,35 +41,12 @@ void policy_note(struct guest_state *g, const struct vi_id *peer, const char *te
     snprintf(c->text, sizeof c->text, "%s", text);
 }
 
-/* An idle host takes any guest, but one that is much smaller than this is no place for it. */
-static bool has_cpu_for(const struct policy *p, const struct policy_load *there, double pct)
-{
-    return served_fits(there->capacity_pct, there->demand_pct, pct) &&
-           served_limit_pct(there->capacity_pct) >= fmin(pct, SMALLER * policy_capacity(p));
-}
-
-const char *policy_peer_full(const struct policy *p, const struct policy_peer *peer,
-                             const struct policy_needs *needs)
-{
-    if (peer->age > POLICY_FRESH)
-        return "its summary is too old";
-    if (peer->load.draining)
-        return "it is being drained";
-    if (peer->load.free_kb < needs->kb)
-        return "not enough free memory there";
-    if (!needs->crowds && !has_cpu_for(p, &peer->load, needs->pct))
-        return "not enough CPU there";
-    if (peer->load.arrivals >= p->cfg.arrivals_max)
-        return "too many guests are arriving there";
-    return NULL;
-}
-
 const char *policy_peer_unfit(struct policy *p, vi_time now, const struct guest_state *g,
-                              const struct policy_peer *peer, const struct policy_needs *needs)
+                              const struct place_host *peer, const struct place_guest *asks)
 {
-    const char *full = policy_peer_full(p, peer, needs);
-    if (full)
-        return full;
+    struct place_verdict v = place_filter(asks, peer);
+    if (v.reason)
+        return place_text(v, p->rule_text);
     if (policy_would_return(p, now, g, &peer->id))
         return "it came from there a while ago";
     for (unsigned i = 0; i < p->top; i++)
@@ -78,15 +54,7 @@ const char *policy_peer_unfit(struct policy *p, vi_time now, const struct guest_
         if (p->guests[i].used && p->guests[i].in.frozen &&
             vi_id_equal(&p->guests[i].going_to, &peer->id))
             return "another guest is on its way there";
-    return policy_ruled_out(p, g, &peer->id);
-}
-
-double policy_utilisation(const struct policy_load *l, const struct policy_needs *n)
-{
-    double m = l->total_kb ? (double)(l->total_kb - l->free_kb + n->kb) / (double)l->total_kb : 1;
-    double d = l->lasting_known ? l->lasting_pct + l->spread_pct : l->demand_pct;
-    double c = l->capacity_pct > 0 ? (d + n->pct) / l->capacity_pct : 1;
-    return fmax(fmax(m, c), policy_saturated(l) ? 1 : 0); /* a drain goes there last */
+    return NULL;
 }
 
 /* With placement "pack" a host without guests may be switched off. So it is only asked if no other
@@ -193,7 +161,8 @@ static const char *pays_not(const struct policy *p, const struct guest_state *g,
                             const struct vi_id *host, const struct policy_load *there)
 {
     const struct choosing *c = &p->choosing;
-    bool is_narrow = served_limit_pct(there->capacity_pct) < compare_least_host_pct(p, &g->in.uuid);
+    bool is_narrow =
+        served_limit_pct(place_capacity_pct(there)) < compare_least_host_pct(p, &g->in.uuid);
     if (is_narrow && !mends_firm_rule(c))
         return "it has fewer CPUs than the guest has vCPUs";
 
@@ -224,13 +193,14 @@ static unsigned fitting(struct policy *p, vi_time now, struct guest_state *g,
                         const struct vi_id *only, unsigned *fit)
 {
     const struct choosing *c = &p->choosing;
+    const struct place_guest asks = policy_describe(p, g, &c->needs);
     unsigned n = 0;
     g->n_choices = 0;
     for (unsigned i = 0; i < p->n_peers; i++) {
         const char *why =
             only == policy_only_to(g) ? POLICY_NOT_STANDBY : "the rule wants it elsewhere";
         if (!only || vi_id_equal(only, &p->peers[i].id))
-            why = policy_peer_unfit(p, now, g, &p->peers[i], &c->needs);
+            why = policy_peer_unfit(p, now, g, &p->peers[i], &asks);
         if (!why)
             why = pays_not(p, g, &p->peers[i].id, &p->peers[i].load);
         if (why)
@@ -280,7 +250,9 @@ static unsigned find_hosts(struct policy *p, vi_time now, struct guest_state *g,
         look_for(p, now, g, only, POLICY_PEERS);
         n = fitting(p, now, g, only, fit);
     }
-    if (n < PROBES && policy_seek(p, now, g, &p->choosing.needs, only))
+
+    const struct place_guest asks = policy_describe(p, g, &p->choosing.needs);
+    if (n < PROBES && policy_seek(p, now, g, &asks, only))
         n = fitting(p, now, g, only, fit);
     return n;
 }
@@ -486,7 +458,7 @@ void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev)
             else {
                 slow = payoff_clock_loss(p, g, &ev->peer) > 0;
                 c->state[i] = 1;
-                c->utilisation[i] = policy_utilisation(&l, &c->needs);
+                c->utilisation[i] = place_utilisation(&l, c->needs.kb, c->needs.pct);
                 c->served[i] = job_is_busy(g) ? compare_there(p, g, &l) : 1;
                 c->outlook[i] = compare_outlook(p, g, &l);
                 c->lacks[i] =

@@ -200,20 +200,14 @@ static struct guest_state *next_guest(struct policy *p, vi_time now, const struc
     return best;
 }
 
-/* Returns a host as it will be once the guests that this drain has sent there have arrived. A guest
- * that crowds meets the present demand, of which that of visitors gives way to an own guest. */
-static struct policy_peer as_found_by(const struct policy *p, const struct guest_state *g,
-                                      const struct policy_needs *needs, unsigned host)
+/* Returns a host as it will be once the guests that this drain has sent there have arrived. */
+static struct place_host foresee(const struct policy *p, unsigned host)
 {
-    struct policy_peer q = p->peers[host];
+    struct place_host q = p->peers[host];
 
     for (const struct guest_state *o = p->guests; o < p->guests + p->top; o++)
         if (o->used && o->in.frozen && vi_id_equal(&o->drained_to, &q.id))
             q.load.demand_pct += o->demand_pct;
-    if (needs->crowds) {
-        q.load.lasting_known = false;
-        q.load.demand_pct -= g->is_visitor ? 0 : q.load.yielding_pct;
-    }
     return q;
 }
 
@@ -226,50 +220,46 @@ static const char *why_chosen(const struct guest_state *g, const struct policy_n
                          : "chosen: the least utilised";
 }
 
-/* Returns its standby or the least utilised host whose summary has enough room, or -1 with the
- * reason in `none`, which is empty if the guest only has to wait for a host. Hosts chosen in this
- * evaluation are left out, because summaries are seconds old. */
+/* Returns the index of the guest's destination, or -1 with the reason in `none`, which is empty if
+ * the guest only has to wait for a host. Hosts chosen in this evaluation count as busy, because
+ * summaries are seconds old. */
 static int destination(struct policy *p, vi_time now, const struct rush *r, struct guest_state *g,
                        const struct policy_needs *needs, const bool *chosen,
                        char none[POLICY_REASON])
 {
-    double least = INFINITY, least_busy = INFINITY;
-    int best = -1;
+    const struct place_guest asks = policy_describe(p, g, needs);
+
     g->n_choices = 0;
-    snprintf(none, POLICY_REASON, "no other host has room for it");
     policy_look(p, now, POLICY_PEERS);
     for (unsigned i = 0; i < p->n_peers; i++) {
-        const struct policy_peer q = as_found_by(p, g, needs, i);
-        const double u = policy_order_rank(g, &q, needs);
-        struct policy_peer idle = q;
-        const char *why;
-        idle.load.arrivals = 0;
-        why = policy_peer_full(p, &idle, needs);
-        if (!why) {
-            why = policy_ruled_out(p, g, &q.id);
-            if (why)
-                snprintf(none, POLICY_REASON, "%s", why);
-        }
-        if (!why && r && rush_displaces(p, r, g, i))
+        struct place_host *q = &p->foreseen[i];
+
+        *q = foresee(p, i);
+        q->load.arrivals = chosen[i] ? asks.arrivals_max : q->load.arrivals;
+
+        struct place_verdict v = place_filter(&asks, q);
+        const char *why =
+            v.reason ? place_text(v, p->rule_text) : "it would fit, another is less utilised";
+        bool would_do = !v.reason || v.reason == PLACE_ARRIVALS;
+        if (would_do && r && rush_displaces(p, r, g, i)) {
             why = "another guest needs the memory there";
-        if (!why) {
-            why = chosen[i] ? "another guest goes there just now" : policy_peer_full(p, &q, needs);
-            least_busy = why ? fmin(least_busy, u) : least_busy;
+            q->load.free_kb = 0;
+        } else if (would_do && chosen[i]) {
+            why = "another guest goes there just now";
         }
-        policy_note(g, &q.id, why ? why : "it would fit, another is less utilised");
-        if (!why && u < least) {
-            least = u;
-            best = (int)i;
-        }
+        policy_note(g, &q->id, why);
     }
-    if (best >= 0 && !r && least_busy < least &&
-        (needs->crowds || policy_receives(g, &p->peers[best].id)))
-        best = -1; /* a better host is only busy */
-    if (best >= 0)
-        policy_note(g, &p->peers[best].id, why_chosen(g, needs, &p->peers[best].id));
-    if (isfinite(least_busy))
-        none[0] = 0;
-    return best;
+
+    struct place_choice c = place_for_drain(&asks, p->foreseen, p->n_peers, !r);
+    snprintf(none, POLICY_REASON, "%s",
+             c.busy              ? ""
+             : c.obstacle.reason ? place_text(c.obstacle, p->rule_text)
+                                 : POLICY_NO_ROOM);
+    if (!c.host)
+        return -1;
+
+    policy_note(g, &c.host->id, why_chosen(g, needs, &c.host->id));
+    return (int)(c.host - p->foreseen);
 }
 
 /* The same, but of all hosts of a large domain. */
@@ -278,8 +268,9 @@ static int seek_destination(struct policy *p, vi_time now, const struct rush *r,
                             const bool *chosen, char none[POLICY_REASON])
 {
     int to = destination(p, now, r, g, needs, chosen, none);
+    const struct place_guest asks = policy_describe(p, g, needs);
 
-    if (to < 0 && none[0] && policy_seek(p, now, g, needs, NULL))
+    if (to < 0 && none[0] && policy_seek(p, now, g, &asks, NULL))
         to = destination(p, now, r, g, needs, chosen, none);
     if (to < 0 && none[0] && policy_seek_waits(p, now))
         none[0] = 0;
@@ -305,8 +296,8 @@ static int choose_host(struct policy *p, vi_time now, const struct rush *r, stru
     return to;
 }
 
-static void leave(struct policy *p, vi_time now, struct guest_state *g,
-                  const struct policy_peer *to, const struct policy_needs *needs)
+static void leave(struct policy *p, vi_time now, struct guest_state *g, const struct place_host *to,
+                  const struct policy_needs *needs)
 {
     struct policy_effect *fx = policy_push(p, POLICY_FX_MOVE);
     struct policy_decision *d;
@@ -332,7 +323,7 @@ static void leave(struct policy *p, vi_time now, struct guest_state *g,
     policy_number(d, "needs_pct", needs->pct);
     if (g->in.pause_s > 0)
         policy_number(d, "pause_s", g->in.pause_s);
-    policy_number(d, "utilisation_there", policy_utilisation(&to->load, needs));
+    policy_number(d, "utilisation_there", place_utilisation(&to->load, needs->kb, needs->pct));
     policy_say(p, d);
 }
 

@@ -13,7 +13,7 @@
 #include "peer/base/io.h"
 #include "peer/base/pressure.h"
 #include "peer/base/rng.h"
-#include "policy/host/rules.h"
+#include "policy/place/place.h"
 
 #define POLICY_GUESTS  1024
 #define POLICY_PEERS   1024 /* summaries that are looked at at a time */
@@ -23,15 +23,11 @@
 #define POLICY_PLACES  4096 /* guests on other hosts whose places are known */
 #define POLICY_TEXT    240
 #define POLICY_NUMBERS 12
-#define POLICY_SUMMARY 64  /* most bytes */
 #define POLICY_PROBE   128 /* most bytes of a probe's question or answer */
 #define POLICY_KEPT    16  /* decisions that are kept for each guest */
 #define POLICY_CHOICES 16  /* hosts that are kept for each guest from its last choice */
-/* A host whose summary is older than this is no destination. */
-#define POLICY_FRESH (30 * VI_SEC)
 
 struct policy_needs;
-struct policy_peer;
 
 /* What a migration is expected to take. */
 struct policy_pace {
@@ -73,15 +69,16 @@ struct policy_config {
      * there are more and the fresh ones first, and returns how many. peer() finds one, or returns
      * false. They are only called when a guest should migrate, so that an evaluation costs no more
      * in a large domain. NULL: this host is alone. */
-    unsigned (*peers)(void *arg, vi_time now, struct policy_peer *out, unsigned most);
-    bool (*peer)(void *arg, vi_time now, const struct vi_id *id, struct policy_peer *out);
+    unsigned (*peers)(void *arg, vi_time now, struct place_host *out, unsigned most);
+    bool (*peer)(void *arg, vi_time now, const struct vi_id *id, struct place_host *out);
     /* Lists all of them, from *pos = 0 on; false at the end. NULL: peers() gives all, and fresh. */
-    bool (*next_peer)(void *arg, vi_time now, size_t *pos, struct policy_peer *out);
-    /* Returns NULL if a guest of this host can run on that one, or why it can't. The text is valid
-     * until the next call. *slow_clock: it can, but would read the time more slowly there. NULL:
-     * all hosts are alike. */
-    const char *(*unsuited)(void *arg, const struct vi_id *guest, const struct vi_id *host,
-                            bool *slow_clock);
+    bool (*next_peer)(void *arg, vi_time now, size_t *pos, struct place_host *out);
+    /* Lists where a guest of this host can't run, and returns the list's length. The list is valid
+     * until the next call. NULL: all hosts are alike. */
+    unsigned (*exclusions)(void *arg, const struct vi_id *guest,
+                           const struct place_exclusion **out);
+    /* Returns whether the guest would read the time more slowly on that host. May be NULL. */
+    bool (*slows_clock)(void *arg, const struct vi_id *guest, const struct vi_id *host);
     /* Replaces assumptions by what was measured for that guest, and with that host. Without a
      * host it is the best one. NULL: nothing is measured. */
     void (*pace)(void *arg, const struct vi_id *guest, const struct vi_id *host,
@@ -130,6 +127,7 @@ struct policy_guest {
     struct vi_id swaps_with;
     struct vi_id receiver; /* has its only replica, so it goes there last; zero: there is none */
     uint64_t disk_kb;      /* the data on its disks that migrate with it, without holes */
+    uint64_t space_kb;     /* what those disks take of another host's space for disks */
     uint64_t extra_kb;     /* memory that a host needs for it in addition to its own */
     double pause_s;        /* its expected downtime, if that grows with its memory; else 0 */
     vi_time max_pause;     /* its environment's, instead of the host's; 0: that has none */
@@ -190,7 +188,9 @@ struct policy_snapshot {
     unsigned n_unmanaged;
     uint32_t dom0_weight, dom0_own_weight; /* 0: not known, so they stay */
     uint64_t cpu, tsc;                     /* for the summary, see struct policy_load */
-    bool has_pool;                         /* the same */
+    bool has_pool, has_failed, disk_known; /* the same */
+    uint64_t disk_free_kb;                 /* the same */
+    uint32_t pool_cpus;                    /* the same */
     struct vi_id self;                     /* this host's id, which rules may name */
     /* The rules of environments that have guests here, and where their guests on other hosts
      * are. */
@@ -204,53 +204,6 @@ struct policy_snapshot {
     unsigned n_guests;
     const struct policy_env *envs;
     unsigned n_envs;
-};
-
-/* A host's network and disk load (policy/host/io.c). */
-struct policy_io {
-    bool known; /* false: not measured yet */
-    bool saturated[IO_KINDS];
-    double used[IO_KINDS]; /* the part of the capacity, 0 … 1 */
-    double uplink_bytes_s; /* 0: not known, so the uplink never counts as used */
-};
-
-/* A host's load, as it tells others in its summary. */
-struct policy_load {
-    double capacity_pct, demand_pct, entitled_pct;
-    uint64_t total_kb, charged_kb, free_kb; /* what guests would give up counts as free */
-    uint32_t guests, arrivals;
-    struct policy_io io;
-    bool observes; /* its policy only tells what it would do */
-    bool draining; /* an operator wants it empty, so it accepts no guests */
-    bool drained;  /* it is empty */
-    bool paused;   /* an operator has paused its policy */
-    bool packs;    /* placement "pack" */
-    bool has_pool; /* so a standby copy there keeps snapshots; the policy only passes this on */
-    /* It has observed its guests long enough (policy/host/forecast.c): the next two fields are
-     * valid. */
-    bool lasting_known;
-    double lasting_pct; /* the mean that is expected of its guests' demand */
-    double spread_pct;  /* the standard deviation that is expected of it */
-    /* What guests get of its CPU, and its time stamp counter, as the owner encodes them
-     * (xen/cpu.h). The policy only passes them on. 0: not known. */
-    uint64_t cpu, tsc;
-    /* What job/served.h makes its model of. 0: not known. */
-    uint32_t cores, speed;
-    uint32_t yield_pct; /* its `smt-yield` */
-    /* The most cores, and the most free memory, that one NUMA node has. 0 cores: there is one node.
-     */
-    uint32_t node_cores;
-    uint64_t node_free_kb;
-    /* CPU that isn't wanted yet, but may soon be: of idle vCPUs, and of guests that are arriving.
-     */
-    double dormant_pct;
-    double yielding_pct; /* the part of the demand that gives way to this domain's own guests */
-};
-
-struct policy_peer {
-    struct vi_id id;
-    struct policy_load load;
-    vi_time age;
 };
 
 /* What a guest needs at its destination. */
@@ -456,12 +409,15 @@ int policy_operator_choice(struct policy *p, vi_time now, const struct vi_id *gu
 /* The same, of these hosts. movable_now: the caller knows that nothing keeps the guest here,
  * whatever the last snapshot said. */
 int policy_operator_choice_of(struct policy *p, const struct vi_id *guest, bool movable_now,
-                              const struct policy_peer *peers, unsigned n, struct vi_id *peer,
-                              char *why, size_t cap);
+                              struct place_host *peers, unsigned n, struct vi_id *peer, char *why,
+                              size_t cap);
 /* Finds what a guest would need on another host. Returns 0 or VI_ENOTFOUND. If a guest has just
  * arrived, its use of memory isn't known yet. Then needs->kb keeps the caller's value, which should
  * be the hypervisor's figure. */
 int policy_needs(const struct policy *p, const struct vi_id *guest, struct policy_needs *needs);
+
+/* Describes a guest for the matcher, until the next call. Zeros if the policy hasn't seen it. */
+struct place_guest policy_asks(const struct policy *p, const struct vi_id *guest);
 
 /* Returns how long a guest has been here, as far as the policy saw; 0: not yet. */
 vi_time policy_age(const struct policy *p, vi_time now, const struct vi_id *guest);
@@ -541,15 +497,9 @@ int policy_moves_tell(const struct policy *p, vi_time now, const uint8_t *questi
 int policy_moves_heard(struct policy *p, vi_time now, const struct vi_id *env, const uint8_t *data,
                        size_t len);
 
-/* ---- summaries (policy/host/summary.c, hostile input) ---------------------------------------- */
-
-int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap);
-int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len);
-const struct policy_load *policy_own_load(const struct policy *p);
-/* Returns NULL, or a sentence such as "its uplink is saturated". */
-const char *policy_saturated(const struct policy_load *l);
-
 /* ---- explaining ------------------------------------------------------------------------------ */
+
+const struct policy_load *policy_own_load(const struct policy *p);
 
 struct policy_view {
     bool measured, fresh_report, plausible_report;
@@ -619,11 +569,8 @@ unsigned policy_rank(struct policy *p, vi_time now, const struct vi_id *peer,
 
 /* ---- for plan.c: the same judgement, of a state that is only thought of ---------------------- */
 
-/* Returns NULL if that host has room for these needs, or why it can't take any such guest. */
-const char *policy_peer_full(const struct policy *p, const struct policy_peer *peer,
-                             const struct policy_needs *needs);
-/* Returns how utilised a host with this load would be with that guest. */
-double policy_utilisation(const struct policy_load *l, const struct policy_needs *n);
+/* Adds to a guest that leaves a host of that capacity what the settings ask of a destination. */
+void policy_add_limits(const struct policy *p, double capacity_pct, struct place_guest *g);
 /* What a guest's migration to that host, or with NULL to the best one, is expected to take. */
 struct policy_pace policy_pace(const struct policy *p, const struct vi_id *guest,
                                const struct vi_id *host);

@@ -368,7 +368,7 @@ struct policy {
     unsigned searches; /* seek.c: in this step */
     vi_time sought_at; /* when hosts were last asked for new summaries */
     bool seeking;      /* a choice waits for these */
-    struct policy_peer peers[POLICY_PEERS];
+    struct place_host peers[POLICY_PEERS];
     vi_time forecast_at, forecast_seen;
     /* How far guests are from their means, on average: the square of the sum, and the sum of the
      * squares. The two are equal if guests vary independently. */
@@ -394,7 +394,8 @@ struct policy {
     vi_time mended_at, gathered_at;
     vi_time cores_shared_for, cores_again; /* cores.c */
     vi_time speed_again, gather_again;     /* job/speed.c, job/gather.c */
-    char rule_text[POLICY_RULE_TEXT];
+    char rule_text[PLACE_TEXT];
+    struct place_host foreseen[POLICY_PEERS]; /* `peers`, with the guests that a drain has sent */
     unsigned n_rules, n_places;
     struct policy_rule rules[POLICY_RULES];
     unsigned n_talks;
@@ -434,13 +435,13 @@ bool policy_undoes(const struct policy *p);
  * valid until the next step, or until more are requested. policy_look_at() finds one host, and adds
  * it if it isn't among these. It returns NULL if the host isn't alive. */
 void policy_look(struct policy *p, vi_time now, unsigned most);
-const struct policy_peer *policy_look_at(struct policy *p, vi_time now, const struct vi_id *host);
+const struct place_host *policy_look_at(struct policy *p, vi_time now, const struct vi_id *host);
 /* seek.c: policy_seek() adds hosts that fit the guest to p->peers, and returns whether it found
  * any. `only`: just that host, or NULL for any. If there is no destination after that,
  * policy_seek_waits() tells whether new summaries are under way. Then the choice is repeated soon.
  */
 bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
-                 const struct policy_needs *needs, const struct vi_id *only);
+                 const struct place_guest *asks, const struct vi_id *only);
 bool policy_seek_waits(struct policy *p, vi_time now);
 bool policy_report_is_of_this_size(const struct guest_state *g);
 bool policy_report_plausible(const struct policy_guest *in);
@@ -548,10 +549,10 @@ void policy_sum_demand(struct policy *p);
 /* Only finds out how much memory is free and which guests are gone, reclaims what is promised,
  * serves urgent reports, and adds up the CPU demand. */
 void policy_count_room(struct policy *p, vi_time now, const struct policy_snapshot *s);
-/* Returns NULL, or why the guest can't be on that host (its CPU, Xen's version) or mustn't (a
- * rule); or the rule that keeps it where it is. The text is valid until the next call. */
-const char *policy_ruled_out(struct policy *p, const struct guest_state *g,
-                             const struct vi_id *host);
+/* Describes a guest for the matcher. The result is valid until the next call. */
+struct place_guest policy_describe(const struct policy *p, const struct guest_state *g,
+                                   const struct policy_needs *needs);
+/* Returns NULL, or the rule that keeps the guest here. The text is valid until the next call. */
 const char *policy_ruled_here(struct policy *p, const struct guest_state *g);
 unsigned policy_companions(const struct policy *p, const struct guest_state *g,
                            const struct vi_id *host);
@@ -607,7 +608,7 @@ void policy_consider_drain(struct policy *p, vi_time now);
 void policy_needs_of(const struct guest_state *g, struct policy_needs *n);
 /* For whynot.c: returns NULL, or why the guest doesn't go to that host. */
 const char *policy_peer_unfit(struct policy *p, vi_time now, const struct guest_state *g,
-                              const struct policy_peer *peer, const struct policy_needs *needs);
+                              const struct place_host *peer, const struct place_guest *asks);
 void policy_note(struct guest_state *g, const struct vi_id *peer, const char *text);
 void policy_refuse(struct policy *p, vi_time now, struct guest_state *g, const char *why);
 /* For mend.c: returns NULL, or why the guest stays; asks hosts for room. `only`: just that
@@ -619,10 +620,6 @@ const char *policy_rather_stays(struct policy *p, vi_time now, const struct gues
 const struct vi_id *policy_only_to(const struct guest_state *g);
 #define POLICY_NOT_STANDBY                                                                         \
     "it is protected, and keeps its second copy only if it goes to its standby"
-/* For a drain or an order without a host, the lowest wins: its standby, or the least utilised of
- * the hosts that have a CPU for each of its vCPUs. */
-double policy_order_rank(const struct guest_state *g, const struct policy_peer *q,
-                         const struct policy_needs *n);
 /* Would it find its disks on that host? NULL stands for the host to which balancing may send it. */
 bool policy_swaps(const struct guest_state *g, const struct vi_id *host);
 /* Has that host the guest's only replica? One lost pool would take both there. */

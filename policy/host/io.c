@@ -13,14 +13,6 @@
 
 static const char *const device[IO_KINDS] = {"uplink", "uplink", "disk"};
 
-const char *policy_saturated(const struct policy_load *l)
-{
-    bool uplink = l->io.saturated[IO_SENT] || l->io.saturated[IO_RECEIVED];
-    if (l->io.saturated[IO_DISK])
-        return uplink ? "its uplink and its disk are saturated" : "its disk is saturated";
-    return uplink ? "its uplink is saturated" : NULL;
-}
-
 bool policy_only_sends_much(const struct policy_load *l)
 {
     return l->io.saturated[IO_SENT] && !l->io.saturated[IO_RECEIVED] && !l->io.saturated[IO_DISK];

@@ -12,9 +12,9 @@ void policy_look(struct policy *p, vi_time now, unsigned most)
     p->looked = most;
 }
 
-const struct policy_peer *policy_look_at(struct policy *p, vi_time now, const struct vi_id *host)
+const struct place_host *policy_look_at(struct policy *p, vi_time now, const struct vi_id *host)
 {
-    struct policy_peer found;
+    struct place_host found;
     unsigned at;
     for (unsigned i = 0; i < p->n_peers; i++)
         if (vi_id_equal(&p->peers[i].id, host))

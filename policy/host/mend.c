@@ -5,12 +5,15 @@
  * A rule is mended when nothing is short, and if it was broken in k of n evaluations. Each host
  * migrates one guest a minute for this. The conditions of any other migration apply: settling time,
  * cool-down, the environment's budget, and room at the destination. */
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "policy/host/internal.h"
 
 #define MEND_EVERY VI_MIN
+/* An idle host takes any guest, unless it has less than this part of the present host's CPUs. */
+#define SMALLER 0.9
 
 static void view_of(const struct policy *p, struct policy_rules *v)
 {
@@ -94,19 +97,42 @@ void policy_take_rules(struct policy *p, vi_time now, const struct policy_snapsh
     }
 }
 
-const char *policy_ruled_out(struct policy *p, const struct guest_state *g,
-                             const struct vi_id *host)
+void policy_add_limits(const struct policy *p, double capacity_pct, struct place_guest *g)
 {
-    const struct policy_rule *rule;
-    struct policy_rules v;
-    bool slow;
-    const char *unsuited =
-        p->cfg.unsuited ? p->cfg.unsuited(p->cfg.peers_arg, &g->in.uuid, host, &slow) : NULL;
-    if (unsuited)
-        return unsuited;
-    view_of(p, &v);
-    rule = policy_rule_against(&v, &g->in.env, g->tag, host);
-    return rule ? policy_rule_text(rule, p->rule_text) : NULL;
+    g->least_pct = fmin(g->pct, SMALLER * capacity_pct);
+    g->arrivals_max = p->cfg.arrivals_max;
+}
+
+struct place_guest policy_describe(const struct policy *p, const struct guest_state *g,
+                                   const struct policy_needs *needs)
+{
+    struct place_guest asks = {.kb = needs->kb,
+                               .vcpus = g->in.vcpus,
+                               .disk_kb = g->in.space_kb,
+                               .pct = needs->pct,
+                               .crowds = needs->crowds,
+                               .is_visitor = g->is_visitor,
+                               .standby = g->in.swaps_with,
+                               .receiver = g->in.receiver,
+                               .env = g->in.env};
+
+    policy_add_limits(p, policy_capacity(p), &asks);
+    memcpy(asks.tag, g->tag, sizeof asks.tag);
+    view_of(p, &asks.rules);
+    if (p->cfg.exclusions)
+        asks.n_exclusions = p->cfg.exclusions(p->cfg.peers_arg, &g->in.uuid, &asks.exclusion);
+    return asks;
+}
+
+struct place_guest policy_asks(const struct policy *p, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+    struct policy_needs needs;
+    if (!g)
+        return (struct place_guest){0};
+
+    policy_needs_of(g, &needs);
+    return policy_describe(p, g, &needs);
 }
 
 const char *policy_ruled_here(struct policy *p, const struct guest_state *g)

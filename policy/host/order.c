@@ -1,23 +1,32 @@
 /* Chooses a destination for a guest that an operator sends away. */
-#include <float.h>
-#include <math.h>
-#include <stdio.h>
-
 #include "peer/base/fail.h"
 #include "policy/host/internal.h"
-#include "policy/host/job/served.h"
 
-double policy_order_rank(const struct guest_state *g, const struct policy_peer *q,
-                         const struct policy_needs *n)
+/* Says why no host takes the guest, and returns the error. */
+static int refuse(const struct guest_state *g, const struct place_guest *asks,
+                  const struct place_host *peers, unsigned n, char *why, size_t cap)
 {
-    if (policy_receives(g, &q->id))
-        return DBL_MAX;
-    if (policy_swaps(g, &q->id))
-        return -1;
+    bool is_heard = false, has_drained_room = false;
 
-    double vcpus_pct = 100.0 * g->in.vcpus;
-    double lacking = 1 - served_part(served_limit_pct(q->load.capacity_pct), vcpus_pct);
-    return policy_utilisation(&q->load, n) + (lacking > 0 ? 1 + lacking : 0);
+    for (const struct place_host *q = peers; q < peers + n; q++) {
+        enum place_reason reason = place_filter(asks, q).reason;
+
+        is_heard |= reason != PLACE_STALE;
+        has_drained_room |= reason == PLACE_DRAINING && q->load.free_kb >= asks->kb;
+    }
+
+    if (has_drained_room)
+        return vi_fail(
+            VI_EFULL, why, cap,
+            "only hosts that are being drained have room for %s: `violin undrain HOST` lets "
+            "one take guests again",
+            g->in.name);
+    if (!is_heard)
+        return vi_fail(VI_EFULL, why, cap,
+                       "no other host may take it, because none has reported its load "
+                       "lately: see `violin members`");
+    return vi_fail(VI_EFULL, why, cap, "no other host that takes guests has %.0f MiB free for %s",
+                   (double)asks->kb / 1024, g->in.name);
 }
 
 int policy_operator_choice(struct policy *p, vi_time now, const struct vi_id *guest,
@@ -29,15 +38,11 @@ int policy_operator_choice(struct policy *p, vi_time now, const struct vi_id *gu
 }
 
 int policy_operator_choice_of(struct policy *p, const struct vi_id *guest, bool movable_now,
-                              const struct policy_peer *peers, unsigned n, struct vi_id *peer,
-                              char *why, size_t cap)
+                              struct place_host *peers, unsigned n, struct vi_id *peer, char *why,
+                              size_t cap)
 {
     struct guest_state *g = policy_guest_find(p, guest);
     struct policy_needs needs;
-    double least = INFINITY;
-    char forbids[POLICY_REASON] = "";
-    bool drained = false; /* there is room, but only on such hosts */
-    bool heard = false;
     if (!g)
         return vi_fail(VI_ENOTFOUND, why, cap, "no such guest here");
     bool passes = g->in.frozen || g->in.movable_soon || !g->in.why_not[0];
@@ -48,43 +53,19 @@ int policy_operator_choice_of(struct policy *p, const struct vi_id *guest, bool 
                        g->in.frozen       ? "it is being moved"
                        : g->in.why_not[0] ? g->in.why_not
                                           : "it has only just come; try again in some seconds");
+
     policy_needs_of(g, &needs);
-    for (unsigned i = 0; i < n; i++) {
-        const struct policy_peer *q = &peers[i];
-        const char *against;
-        heard |= q->age <= POLICY_FRESH;
-        if (q->age > POLICY_FRESH || q->load.free_kb < needs.kb)
-            continue;
-        drained |= q->load.draining;
-        if (q->load.draining)
-            continue;
-        against = policy_ruled_out(p, g, &q->id);
-        if (against) {
-            snprintf(forbids, sizeof forbids, "%s", against);
-            continue;
-        }
-        if (policy_order_rank(g, q, &needs) < least) {
-            least = policy_order_rank(g, q, &needs);
-            *peer = q->id;
-        }
-    }
-    if (isinf(least)) {
-        if (forbids[0])
-            snprintf(why, cap, "%s can't go to a host that has room: %s", g->in.name, forbids);
-        else if (drained)
-            snprintf(
-                why, cap,
-                "only hosts that are being drained have room for %s: `violin undrain HOST` lets "
-                "one take guests again",
-                g->in.name);
-        else if (!heard)
-            snprintf(why, cap,
-                     "no other host may take it, because none has reported its load "
-                     "lately: see `violin members`");
-        else
-            snprintf(why, cap, "no other host that takes guests has %.0f MiB free for %s",
-                     (double)needs.kb / 1024, g->in.name);
-        return VI_EFULL;
-    }
+    struct place_guest asks = policy_describe(p, g, &needs);
+    asks.crowds = true; /* the destination decides about its CPUs and its arrivals */
+    asks.arrivals_max = 0;
+
+    struct place_choice c = place_choose(&asks, peers, n, place_by_utilisation);
+    if (!c.host && c.obstacle.reason)
+        return vi_fail(VI_EFULL, why, cap, "%s can't go to a host that has room: %s", g->in.name,
+                       PLACE_TEXT_OF(c.obstacle));
+    if (!c.host)
+        return refuse(g, &asks, peers, n, why, cap);
+
+    *peer = c.host->id;
     return 0;
 }

@@ -24,7 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/payoff.h"
 
 #define FULL 0.90 /* most mean use of a host, as a part of its capacity */
@@ -44,11 +44,10 @@
 #define INFLOW 0.6
 /* Packing begins after `forecast-after` divided by this. Waiting costs the power of all hosts, and
  * guests that were seen briefly are given room for the usual swings. */
-#define EARLIER     5
-#define SUMMARY_OLD (30 * VI_SEC)
+#define EARLIER 5
 
 struct bin {
-    const struct policy_peer *peer;
+    const struct place_host *peer;
     double size;                  /* its capacity, or that of a larger host that is alike */
     double pct, spread2, now_pct; /* includes the guests that were put in */
     uint64_t free_kb;
@@ -74,9 +73,9 @@ static double fullness(const struct policy_load *l)
     return l->capacity_pct > 0 ? expected(l) / l->capacity_pct : 1;
 }
 
-static bool takes_part(const struct policy_peer *q)
+static bool takes_part(const struct place_host *q)
 {
-    return q->age <= SUMMARY_OLD && q->load.packs && !q->load.draining && !q->load.observes &&
+    return q->age <= POLICY_FRESH && q->load.packs && !q->load.draining && !q->load.observes &&
            q->load.guests > 0;
 }
 
@@ -88,7 +87,7 @@ static int by_capacity(const struct policy_load *a, const struct policy_load *b)
 
 /* Does that host stay on rather than this one? The larger one does, then the fuller one, then the
  * one with the larger id. */
-static bool stays_rather(const struct policy *p, const struct policy_peer *q)
+static bool stays_rather(const struct policy *p, const struct place_host *q)
 {
     double here = fullness(&p->load), there = fullness(&q->load);
     int larger = by_capacity(&q->load, &p->load);
@@ -183,7 +182,7 @@ static void bins_of(struct policy *p, vi_time now, struct bins *b)
     add(&all, &p->load);
     b->n = 0;
     for (unsigned i = 0; i < p->n_peers; i++) {
-        const struct policy_peer *q = &p->peers[i];
+        const struct place_host *q = &p->peers[i];
         if (!takes_part(q))
             continue;
         add(&all, &q->load);
@@ -203,26 +202,32 @@ static void bins_of(struct policy *p, vi_time now, struct bins *b)
         b->n = spare ? b->remain : 0;
 }
 
-/* Is there room for the guest? The host may not be full on average, and must stay some standard
- * deviations below its capacity. */
+/* Is there room for the guest? Beyond what the filter asks, the host may not be full on average,
+ * and must stay some standard deviations below its capacity. */
 static bool fits(struct policy *p, vi_time now, const struct guest_state *g,
-                 const struct policy_needs *needs, const struct bin *b)
+                 const struct place_guest *asks, const struct bin *b)
 {
-    const struct policy_peer *q = b->peer;
-    double cap = served_work_pct(&q->load, INFINITY), mean = b->pct + g->lasting_pct;
-    if (b->free_kb < needs->kb || b->now_pct + needs->pct > cap || mean > FULL * cap ||
+    struct place_host q = *b->peer;
+    double cap = fmin(served_work_pct(&q.load, INFINITY), place_capacity_pct(&q.load));
+    double mean = b->pct + g->lasting_pct;
+    if (b->now_pct + asks->pct > cap || mean > FULL * cap ||
         mean + SPREADS * sqrt(b->spread2 + g->lasting_var) > cap)
         return false;
-    return !policy_would_return(p, now, g, &q->id) && !policy_ruled_out(p, g, &q->id) &&
-           !policy_receives(g, &q->id) && !policy_io_unfit(p, g, &q->load, "");
+
+    q.load.free_kb = b->free_kb;
+    q.load.arrivals = 0;
+    return place_fits(asks, &q) && place_tier(asks, &q) <= PLACE_TIER_USUAL &&
+           !policy_would_return(p, now, g, &q.id) && !policy_io_unfit(p, g, &q.load, "");
 }
 
 /* Returns the fullest of the largest hosts that have room, or NULL. */
 static struct bin *best_fit(struct policy *p, vi_time now, const struct guest_state *g,
                             const struct policy_needs *needs, struct bins *b)
 {
+    const struct place_guest asks = policy_describe(p, g, needs);
+
     for (unsigned i = 0; i < b->n; i++)
-        if (fits(p, now, g, needs, &b->bin[i]))
+        if (fits(p, now, g, &asks, &b->bin[i]))
             return &b->bin[i];
     return NULL;
 }
@@ -233,10 +238,11 @@ static struct bin *best_fit(struct policy *p, vi_time now, const struct guest_st
 static struct bin *destination(struct policy *p, vi_time now, const struct guest_state *g,
                                const struct policy_needs *needs, struct bins *b)
 {
+    const struct place_guest asks = policy_describe(p, g, needs);
     struct bin *drawn = NULL;
     unsigned with_room = 0, ready = 0;
     for (unsigned i = 0; i < b->n && ready < b->spare_hosts && (i < b->remain || !with_room); i++) {
-        if (!fits(p, now, g, needs, &b->bin[i]))
+        if (!fits(p, now, g, &asks, &b->bin[i]))
             continue;
         with_room++;
         if (b->bin[i].arrivals < p->cfg.arrivals_max && vi_rng_below(p->rng, ++ready) == 0)

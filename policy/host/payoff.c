@@ -24,7 +24,7 @@
 #include "policy/host/job/compare.h"
 #include "policy/host/job/copy.h"
 #include "policy/host/job/job.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/stranded.h"
 #include "policy/host/visitors.h"
 
@@ -58,7 +58,7 @@ double payoff_streams_in_uplink(const struct policy *p)
 static double assumed_kb_s(const struct policy *p, const struct vi_id *host)
 {
     double link = uplink_bytes_s(p);
-    struct policy_peer there;
+    struct place_host there;
 
     if (link <= 0)
         return p->cfg.bandwidth_kbps;
@@ -172,9 +172,7 @@ double payoff_lasting_loss(const struct policy_load *l, const struct guest_state
 double payoff_clock_loss(const struct policy *p, const struct guest_state *g,
                          const struct vi_id *host)
 {
-    bool slow = false;
-    if (p->cfg.unsuited)
-        (void)p->cfg.unsuited(p->cfg.peers_arg, &g->in.uuid, host, &slow);
+    bool slow = p->cfg.slows_clock && p->cfg.slows_clock(p->cfg.peers_arg, &g->in.uuid, host);
     return slow ? SLOW_CLOCK * g->demand_pct / 100 * policy_horizon_s(p) : 0;
 }
 

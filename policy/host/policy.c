@@ -13,7 +13,7 @@
 #include "policy/host/cores.h"
 #include "policy/host/job/capacity.h"
 #include "policy/host/job/job.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/job/speed.h"
 #include "policy/host/stranded.h"
 #include "policy/host/visitors.h"
@@ -328,6 +328,10 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     p->load.cpu = s->cpu;
     p->load.tsc = s->tsc;
     p->load.has_pool = s->has_pool;
+    p->load.has_failed = s->has_failed;
+    p->load.disk_known = s->disk_known;
+    p->load.disk_free_kb = s->disk_free_kb;
+    p->load.pool_cpus = s->pool_cpus;
     p->load.cores = s->cores;
     p->load.speed = s->speed;
     p->load.yield_pct = (uint32_t)fmax(1, round(100 * p->cfg.smt_yield));

@@ -21,7 +21,7 @@
 
 #include "policy/host/job/compare.h"
 #include "policy/host/job/job.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/payoff.h"
 
 #define EQUAL_COST   1.5  /* costs up to this many times the least count as equal */
@@ -209,21 +209,21 @@ static double saved(const struct policy *p, const struct guest_state *g, const s
 }
 
 static bool no_worse_there(const struct policy *p, const struct guest_state *g,
-                           const struct policy_peer *q)
+                           const struct place_host *q)
 {
-    static const struct policy_needs nothing;
     struct policy_needs needs;
     policy_needs_of(g, &needs);
     return compare_pace(p, g, &q->load) >= SERVED_ENOUGH &&
-           policy_utilisation(&q->load, &needs) <= policy_utilisation(&p->load, &nothing) + BAND;
+           place_utilisation(&q->load, needs.kb, needs.pct) <=
+               place_utilisation(&p->load, 0, 0) + BAND;
 }
 
 /* Returns the host with guests that it talks with where most traffic would be saved, or NULL if it
  * isn't enough. */
-static const struct policy_peer *better_place(struct policy *p, vi_time now,
-                                              const struct guest_state *g, double *saves)
+static const struct place_host *better_place(struct policy *p, vi_time now,
+                                             const struct guest_state *g, double *saves)
 {
-    const struct policy_peer *best = NULL, *peer;
+    const struct place_host *best = NULL, *peer;
     *saves = SAVES * 1024.0 * (double)(g->in.current_kb + payoff_copied_kb(g, NULL));
     for (unsigned i = 0; i < p->n_talks; i++) {
         const struct vi_id *with = other_of(&p->talks[i], g);
@@ -244,7 +244,7 @@ static const struct policy_peer *better_place(struct policy *p, vi_time now,
 /* One of the two guests migrates. The other does only if the first hasn't come for so long that it
  * probably can't, for example because it is pinned. */
 static bool its_turn(const struct policy *p, const struct guest_state *g,
-                     const struct policy_peer *to)
+                     const struct place_host *to)
 {
     return is_the_one(p, g, &to->id) ? policy_k_of_n(p, g->apart) : g->apart == UINT32_MAX;
 }
@@ -257,7 +257,7 @@ void policy_consider_gather(struct policy *p, vi_time now)
     char text[POLICY_RULE_TEXT];
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
-        const struct policy_peer *best;
+        const struct place_host *best;
         double saves;
         if (!g->used || !g->in.running)
             continue;

@@ -80,33 +80,26 @@ static uint64_t unbooked_kb(const struct policy *p, const struct rush *r, unsign
     return vi_excess(p->peers[host].load.free_kb, r->booked_kb[host]);
 }
 
-/* Books its standby, or else the host with the most memory left, however busy its CPUs are. */
+/* Books the best host by the memory that is left there, however busy its CPUs are. */
 static void book(struct policy *p, struct rush *r, struct guest_state *g)
 {
-    struct policy_needs needs;
-    uint64_t most_kb = 0;
-    unsigned best = 0;
+    const struct policy_needs needs = {g->rush.needs_kb, .crowds = true};
+    struct place_guest asks = policy_describe(p, g, &needs);
 
-    policy_needs_of(g, &needs);
-    needs.crowds = true;
+    asks.arrivals_max = 0;
     for (unsigned i = 0; i < p->n_peers; i++) {
-        uint64_t kb = policy_swaps(g, &p->peers[i].id) ? UINT64_MAX : unbooked_kb(p, r, i);
-        if (kb <= most_kb || unbooked_kb(p, r, i) < needs.kb)
-            continue;
-
-        struct policy_peer idle = p->peers[i];
-        idle.load.arrivals = 0;
-        if (policy_peer_full(p, &idle, &needs) || policy_ruled_out(p, g, &idle.id))
-            continue;
-        most_kb = kb;
-        best = i;
+        p->foreseen[i] = p->peers[i];
+        p->foreseen[i].load.free_kb = unbooked_kb(p, r, i);
     }
-    if (!most_kb)
+
+    const struct place_host *best =
+        place_choose(&asks, p->foreseen, p->n_peers, place_by_memory).host;
+    if (!best)
         return;
 
     g->rush.booked = true;
-    g->rush.booked_on = p->peers[best].id;
-    r->booked_kb[best] += needs.kb;
+    g->rush.booked_on = best->id;
+    r->booked_kb[best - p->foreseen] += needs.kb;
 }
 
 bool rush_displaces(const struct policy *p, const struct rush *r, const struct guest_state *g,

@@ -36,18 +36,18 @@ static void ask(struct policy *p, vi_time now, const struct sample *old)
     }
 }
 
-static bool fits(struct policy *p, const struct guest_state *g, const struct policy_needs *needs,
-                 const struct policy_peer *q)
+static bool fits(struct policy *p, const struct guest_state *g, const struct place_guest *asks,
+                 const struct place_host *q)
 {
-    return !policy_peer_full(p, q, needs) && !policy_ruled_out(p, g, &q->id) &&
+    return place_fits(asks, q) &&
            (p->load.draining || !policy_io_unfit(p, g, &q->load, p->choosing.mends));
 }
 
 bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
-                 const struct policy_needs *needs, const struct vi_id *only)
+                 const struct place_guest *asks, const struct vi_id *only)
 {
     struct sample fresh = {0}, old = {0};
-    struct policy_peer q;
+    struct place_host q;
     size_t pos = 0;
     if (!p->cfg.next_peer || p->searches++ >= SEARCHES)
         return false;
@@ -57,7 +57,7 @@ bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
             continue; /* a list that isn't full has all fresh ones already */
         q.age = 0;
         q.load.arrivals = 0;
-        if (only || fits(p, g, needs, &q))
+        if (only || fits(p, g, asks, &q))
             offer(p, is_old ? &old : &fresh, &q.id);
     }
     ask(p, now, &old);

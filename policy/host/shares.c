@@ -4,7 +4,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define NOISE    0.1 /* so much of a CPU doesn't keep one more vCPU busy */
 #define ROUNDING 1e-6

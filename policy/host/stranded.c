@@ -4,7 +4,7 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 /* In evaluations. The agent spreads busy vCPUs sooner than that, and a short peak is over. */
 #define PATIENCE 12

@@ -3,7 +3,7 @@
 
 #include <math.h>
 
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 double visitors_yielding_pct(const struct guest_state *g)
 {

@@ -56,14 +56,10 @@ unsigned policy_send_reasons(struct policy *p, vi_time now, const struct vi_id *
                              const struct vi_id *peer, char out[][POLICY_REASON], unsigned most)
 {
     const struct guest_state *g = policy_guest_find(p, guest);
-    const struct policy_needs nothing = {.kb = 0};
-    struct policy_peer ample = {.id = *peer}, there;
-    const char *unfit, *rule;
+    struct place_host there = {.id = *peer};
     unsigned n = 0;
     if (!g)
         return 0;
-    ample.load.capacity_pct = 1e9;
-    ample.load.total_kb = ample.load.free_kb = UINT64_MAX / 4;
     n = add(out, n, most, policy_rather_stays(p, now, g));
     if (policy_swaps(g, NULL) && !policy_swaps(g, peer))
         n = add(out, n, most, POLICY_NOT_STANDBY);
@@ -71,26 +67,32 @@ unsigned policy_send_reasons(struct policy *p, vi_time now, const struct vi_id *
     if (p->cfg.peer && p->cfg.peer(p->cfg.peers_arg, now, peer, &there) &&
         !policy_saturated(&there.load))
         n = add(out, n, most, policy_io_unfit(p, g, &there.load, ""));
-    unfit = policy_peer_unfit(p, now, g, &ample, &nothing);
-    n = add(out, n, most, unfit);
-    rule = policy_ruled_out(p, g, peer);
-    return unfit == rule ? n : add(out, n, most, rule);
+
+    /* The peer tells by itself whether it has room. */
+    const struct place_guest asks = policy_describe(p, g, &(struct policy_needs){0});
+    const struct place_guest nothing = {.crowds = true};
+    n = add(out, n, most,
+            policy_peer_unfit(p, now, g, &(struct place_host){.id = *peer}, &nothing));
+    return add(out, n, most, PLACE_TEXT_OF(place_permits(&asks, &there)));
 }
 
 unsigned policy_rank(struct policy *p, vi_time now, const struct vi_id *peer,
                      const struct policy_load *there, const struct policy_needs *needs,
                      double *utilisation, unsigned *of)
 {
+    struct place_guest asks = {.kb = needs->kb, .pct = needs->pct, .crowds = needs->crowds};
     unsigned before = 0;
-    *utilisation = policy_utilisation(there, needs);
+
+    policy_add_limits(p, policy_capacity(p), &asks);
+    *utilisation = place_utilisation(there, asks.kb, asks.pct);
     *of = 1;
     p->looked = 0;
     policy_look(p, now, POLICY_PEERS);
     for (unsigned i = 0; i < p->n_peers; i++) {
-        if (vi_id_equal(&p->peers[i].id, peer) || policy_peer_full(p, &p->peers[i], needs))
+        if (vi_id_equal(&p->peers[i].id, peer) || !place_fits(&asks, &p->peers[i]))
             continue;
         (*of)++;
-        before += policy_utilisation(&p->peers[i].load, needs) < *utilisation;
+        before += place_utilisation(&p->peers[i].load, asks.kb, asks.pct) < *utilisation;
     }
     return before + 1;
 }

@@ -65,7 +65,7 @@ static struct balance take_stock(struct sleep *s)
 {
     struct balance b = {.need = {0, 0}};
     struct sleep_room fullest = {1, 1}, stays, leaves; /* not 0: one empty host is always kept */
-    struct policy_peer q;
+    struct place_host q;
     size_t pos = 0;
 
     for (unsigned i = 0; i < s->n; i++)
@@ -218,16 +218,18 @@ static void wake_for_guest(struct sleep *s)
 {
     const struct sleep_facts *f = &s->facts;
     struct sleep_host *h;
-    struct policy_peer q;
+    struct place_host q;
+    struct place_guest asks = {0};
     size_t pos = 0;
-    bool slow;
 
     if (vi_id_is_zero(&f->guest) || !s->asleep || s->now < s->next_for_guest)
         return;
 
+    if (s->cfg.exclusions)
+        asks.n_exclusions = s->cfg.exclusions(s->cfg.arg, &f->guest, &asks.exclusion);
     while (s->cfg.next_load(s->cfg.arg, &pos, &q))
         if (is_empty(&q.load) && holds(room_of(&q.load), f->wants) &&
-            !(s->cfg.unsuited && s->cfg.unsuited(s->cfg.arg, &f->guest, &q.id, &slow)))
+            !place_permits(&asks, &q).reason)
             return;
 
     if (is_room_coming(s, f->wants))

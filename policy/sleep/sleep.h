@@ -86,10 +86,10 @@ struct sleep_config {
     double rise;     /* by which the use of all hosts may suddenly grow: 0.2 is a fifth */
     double fill;     /* the part of its CPU up to which a host takes guests */
     /* Lists the living hosts that have a summary, this one included. *pos begins at 0. */
-    bool (*next_load)(void *arg, size_t *pos, struct policy_peer *out);
+    bool (*next_load)(void *arg, size_t *pos, struct place_host *out);
     /* As in struct policy_config. May be NULL. */
-    const char *(*unsuited)(void *arg, const struct vi_id *guest, const struct vi_id *host,
-                            bool *slow_clock);
+    unsigned (*exclusions)(void *arg, const struct vi_id *guest,
+                           const struct place_exclusion **out);
     void *arg;
 };
 

@@ -54,7 +54,7 @@ static void set_room(struct turn_host *h, vi_time now, struct turn_room room)
 }
 
 /* A host without jobs doesn't report, so all its load is that of other guests. */
-static void take_summary(struct turns *s, vi_time now, const struct policy_peer *p)
+static void take_summary(struct turns *s, vi_time now, const struct place_host *p)
 {
     struct turn_host *h = host_of(s->book, &p->id, TURN_IDLE_HOSTS);
 
@@ -71,7 +71,7 @@ static void take_summary(struct turns *s, vi_time now, const struct policy_peer 
 static void refresh_hosts(struct turns *s, vi_time now)
 {
     const struct turns_hooks *hooks = &s->cfg.hooks;
-    struct policy_peer p = {s->cfg.self, *policy_own_load(s->cfg.policy), 0};
+    struct place_host p = {s->cfg.self, .load = *policy_own_load(s->cfg.policy)};
     struct turn_book *b = s->book;
 
     for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++) {

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "peer/base/amount.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 /* A job only moves if that saves this part of the cost of staying. */
 #define WORTH_MOVING 0.05

@@ -8,7 +8,7 @@
 #include <math.h>
 
 #include "peer/base/amount.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define CANDIDATES    6
 #define SPARING_STEPS 4

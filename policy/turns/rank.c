@@ -3,7 +3,7 @@
 
 #include <math.h>
 
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define USUAL_PRIORITY 50
 #define USUAL_SHARES   100

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "peer/base/id.h"
+#include "policy/place/request.h"
 
 #define TURN_NODES 64  /* of a job that is placed or moved as a whole */
 #define TURN_VCPUS 128 /* of such a node */
@@ -43,6 +44,7 @@ struct turn_request {
     struct turn_place at;
     bool stays;
     uint64_t disk_kb;
+    struct place_request needs; /* of the same nodes in detail; without groups: not known */
 };
 
 /* Why a job doesn't run, or never will. The numbers are sent. */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "peer/base/amount.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #define SHARES_MAX 1024
 

@@ -53,7 +53,7 @@ struct turns_hooks {
      * call. */
     unsigned (*guests)(void *arg, const struct turn_guest **out);
     /* As in struct policy_config. */
-    bool (*next_peer)(void *arg, vi_time now, size_t *pos, struct policy_peer *out);
+    bool (*next_peer)(void *arg, vi_time now, size_t *pos, struct place_host *out);
     /* May this member make and start nodes? */
     bool (*may_wish)(void *arg, const struct vi_id *host);
     /* Does this host lead a move of the environment to another domain? */

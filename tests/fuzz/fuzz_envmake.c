@@ -88,7 +88,7 @@ static int can_take(void *arg, uint64_t kb, uint64_t promised_kb, char *why, siz
 }
 
 static int candidates(void *arg, const struct provision_search *s,
-                      struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
+                      struct place_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
 {
     (void)arg, (void)s, (void)out, (void)why;
     return 0;

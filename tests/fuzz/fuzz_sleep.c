@@ -6,9 +6,9 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static bool next_load(void *arg, size_t *pos, struct policy_peer *out)
+static bool next_load(void *arg, size_t *pos, struct place_host *out)
 {
-    *out = (struct policy_peer){.id = *(const struct vi_id *)arg, .load = {.capacity_pct = 100}};
+    *out = (struct place_host){.id = *(const struct vi_id *)arg, .load = {.capacity_pct = 100}};
     return !(*pos)++;
 }
 

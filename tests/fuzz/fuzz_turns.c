@@ -71,12 +71,12 @@ static unsigned guests(void *arg, const struct turn_guest **out)
     return 1;
 }
 
-static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+static bool next_peer(void *arg, vi_time now, size_t *pos, struct place_host *out)
 {
     (void)arg, (void)now;
-    *out = (struct policy_peer){
-        id_of((unsigned)++*pos),
-        .load = {.capacity_pct = 800, .total_kb = 1 << 24, .free_kb = 1 << 23}};
+    *out =
+        (struct place_host){id_of((unsigned)++*pos),
+                            .load = {.capacity_pct = 800, .total_kb = 1 << 24, .free_kb = 1 << 23}};
     return *pos < FOREIGNER;
 }
 

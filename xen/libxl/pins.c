@@ -62,12 +62,25 @@ static void read_cpus(struct backend *lx)
     lx->topology.has_runqueues &= v && v->commandline && !strstr(v->commandline, "sched-gran=");
 }
 
+/* libxl creates a guest in the pool 0 unless its configuration names another. */
+static uint32_t count_pool_cpus(struct backend *lx)
+{
+    libxl_cpupoolinfo pool;
+
+    libxl_cpupoolinfo_init(&pool);
+    int n = libxl_cpupool_info(lx->ctx, &pool, 0) ? 0 : libxl_bitmap_count_set(&pool.cpumap);
+    libxl_cpupoolinfo_dispose(&pool);
+    return (uint32_t)n;
+}
+
 void backend_topology(struct backend *lx, struct hv_host *host)
 {
     int n = 0;
 
     read_cpus(lx);
     libxl_numainfo *node = lx->topology.cpus > 1 ? libxl_get_numainfo(lx->ctx, &n) : NULL;
+    uint32_t pool_cpus = host->cpus > 1 ? count_pool_cpus(lx) : 0;
+    host->pool_cpus = pool_cpus < host->cpus ? pool_cpus : 0;
     host->has_runqueues = lx->topology.has_runqueues;
     for (int i = 0; node && n > 1 && i < n; i++) {
         uint32_t cores = 0;

@@ -68,6 +68,7 @@ static struct range allowed(const struct sim_host_config *h, const struct sim_gu
 void sim_topology(const struct sim_host_config *h, struct hv_host *out)
 {
     out->cores = h->cpus / threads_of(h);
+    out->pool_cpus = h->pool < h->cpus ? h->pool : 0;
     out->has_runqueues = has_topology(h) && runqueue_of(h, 0).end < h->cpus;
     out->node_cores = h->sockets > 1 ? out->cores / h->sockets : 0;
     out->node_free_kb = h->sockets > 1 ? out->free_kb / h->sockets : 0;

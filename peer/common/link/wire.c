@@ -97,7 +97,8 @@ const struct codec link_host = CODEC(hv_host, CODEC_UNBOUNDED, F_TUPLE(
         F_UINT(hv_host, node_cores, CPUS_MAX),
         F_UINT(hv_host, node_free_kb, KB_MAX),
         F_BOOL(hv_host, has_runqueues),
-        F_BOOL(hv_host, needs_tables))));
+        F_BOOL(hv_host, needs_tables)),
+    F_OPTIONAL(F_UINT(hv_host, pool_cpus, CPUS_MAX))));
 
 const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(hv_guest, domid),

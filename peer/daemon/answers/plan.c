@@ -35,7 +35,8 @@ __attribute__((format(printf, 2, 3))) static void note(struct question *q, const
 /* ---- the planner's input ---- */
 
 struct planning {
-    struct policy_plan plan;
+    struct policy_plan plan; /* the first member */
+    struct daemon *d;
     const struct hostview_guest *guest[PLAN_GUESTS]; /* as its host has described it */
     unsigned from[PLAN_GUESTS];                      /* its present host, by index */
 };
@@ -44,24 +45,18 @@ static void take_host(struct daemon *d, struct planning *p, const struct places_
 {
     unsigned at = p->plan.n_hosts++;
     struct plan_host *h = &p->plan.host[at];
-    h->id = v->id;
+    h->is = places_host_of(d, v);
     h->known = v->known;
     if (!v->known)
         return;
-    h->io = policy_load_of(d, &v->id).io;
-    h->draining = v->host.draining;
-    h->capacity_pct = v->host.capacity_pct;
-    h->pct = v->host.demand_pct;
-    h->total_kb = v->host.total_kb;
-    h->free_kb = (int64_t)v->host.free_kb;
-    h->arrivals = v->host.arrivals;
+    h->is.load.guests = 0;
     for (unsigned i = 0; i < v->n && p->plan.n_guests < PLAN_GUESTS; i++) {
         const struct hostview_guest *g = &v->guest[i];
         struct plan_guest *x = &p->plan.guest[p->plan.n_guests];
         const struct hv_guest *own;
         p->guest[p->plan.n_guests] = g;
         p->from[p->plan.n_guests++] = at;
-        h->guests++;
+        h->is.load.guests++;
         *x = (struct plan_guest){.uuid = g->uuid,
                                  .env = g->env,
                                  .kb = g->kb,
@@ -71,7 +66,13 @@ static void take_host(struct daemon *d, struct planning *p, const struct places_
                                  .movable = g->movable && !g->moving,
                                  .running = g->running,
                                  .by_order = g->by_order,
-                                 .host = at};
+                                 .host = at,
+                                 .asks = {.vcpus = g->vcpus,
+                                          .disk_kb = g->space_kb,
+                                          .is_visitor = g->is_visitor,
+                                          .standby = g->standby,
+                                          .receiver = g->receiver},
+                                 .extra_kb = g->extra_kb};
         own = host_guest(d, &g->uuid);
         if (own) /* other hosts don't tell of their guests' disks */
             x->disk_kb = host_disk_used_kb(d, own);
@@ -86,38 +87,18 @@ static bool is_levelled_node(struct daemon *d, const struct hostview_guest *g)
     return e && !e->migration.all_features && grant_node_number(e->def.name, g->name) >= 0;
 }
 
-/* Marks the hosts where a guest can't run. Of a guest on another host it is only known what that
- * host gives new guests, and less to nodes. */
-static void mark_unsuited(struct daemon *d, struct planning *p, unsigned from)
+/* Of a guest on another host it is only known what that host gives new guests, and less to nodes.
+ */
+static unsigned exclusions(struct policy_plan *plan, unsigned guest,
+                           const struct place_exclusion **out)
 {
-    char why[2][POLICY_REASON] = {"", ""};
-    uint64_t unsuited[2] = {0};
-    for (unsigned to = 0; to < p->plan.n_hosts; to++)
-        for (unsigned is_node = 0; is_node < 2 && to != from; is_node++)
-            if (!places_suits_new(d, &p->plan.host[from].id, &p->plan.host[to].id, is_node,
-                                  why[is_node], POLICY_REASON))
-                unsuited[is_node] |= (uint64_t)1 << to;
-    for (unsigned i = 0; i < p->plan.n_guests; i++) {
-        struct plan_guest *g = &p->plan.guest[i];
-        if (g->host != from)
-            continue;
+    const struct planning *p = (struct planning *)plan;
+    const struct hostview_guest *g = p->guest[guest];
 
-        bool is_node = is_levelled_node(d, p->guest[i]);
-        g->unsuited = unsuited[is_node];
-        snprintf(g->unsuited_why, sizeof g->unsuited_why, "%s", why[is_node]);
-        if (!host_guest(d, &g->uuid))
-            continue;
-        g->unsuited = 0;
-        for (unsigned to = 0; to < p->plan.n_hosts; to++) {
-            bool slow;
-            const char *own =
-                to == from ? NULL : places_unsuited(d, &g->uuid, &p->plan.host[to].id, &slow);
-            if (!own)
-                continue;
-            g->unsuited |= (uint64_t)1 << to;
-            snprintf(g->unsuited_why, sizeof g->unsuited_why, "%s", own);
-        }
-    }
+    if (host_guest(p->d, &g->uuid))
+        return places_exclusions(p->d, &g->uuid, out);
+    return places_exclusions_of_new(p->d, &plan->host[p->from[guest]].is, is_levelled_node(p->d, g),
+                                    out);
 }
 
 /* Does `name` mean this guest? It may be a name, a UUID, or HOST/NAME. */
@@ -232,7 +213,7 @@ static void write_moves(struct vi_writer *w, const struct places_hosts *v, const
         const struct env *e = envs_by_id(v->d, &p->guest[m->guest]->env);
 
         hv_full_name(p->guest[m->guest]->name, envs_is_foreign(v->d, e) ? e->def.home : "", name);
-        bool needs_force = m->crowds && !p->plan.host[m->from].draining;
+        bool needs_force = m->crowds && !p->plan.host[m->from].is.load.draining;
         snprintf(command, sizeof command, "violin migrate %s %s%s", name, name_at(v, m->to),
                  needs_force ? " --force" : "");
         vi_open_map(w);
@@ -291,17 +272,17 @@ static void write_hosts(struct vi_writer *w, const struct places_hosts *v, const
     put_array_of(w, "hosts", p->plan.n_hosts);
     for (unsigned i = 0; i < p->plan.n_hosts; i++) {
         const struct plan_host *h = &p->plan.host[i];
-        double total = (double)h->total_kb;
+        double total = (double)h->is.load.total_kb;
         vi_open_map(w);
         put_text(w, "host", name_at(v, i));
         put_bool(w, "known", h->known);
         if (h->known) {
             put_bool(w, "without", h->without);
-            put_number(w, "memory_before", part(total - (double)h->free_kb, total));
+            put_number(w, "memory_before", part(total - (double)h->is.load.free_kb, total));
             put_number(w, "memory_after", part(total - (double)h->free_after_kb, total));
-            put_number(w, "cpu_before", part(h->pct, h->capacity_pct));
-            put_number(w, "cpu_after", part(h->pct_after, h->capacity_pct));
-            put_uint(w, "guests_before", h->guests);
+            put_number(w, "cpu_before", part(h->is.load.demand_pct, h->is.load.capacity_pct));
+            put_number(w, "cpu_after", part(h->pct_after, h->is.load.capacity_pct));
+            put_uint(w, "guests_before", h->is.load.guests);
             put_uint(w, "guests_after", h->guests_after);
         }
         vi_close(w);
@@ -350,12 +331,12 @@ static void planned(struct places_hosts *v)
         return;
     for (unsigned i = 0; i < v->n; i++)
         take_host(v->d, p, &v->view[i]);
-    for (unsigned i = 0; i < v->n; i++)
-        mark_unsuited(v->d, p, i);
     if ((q->guest[0] && !change_guest(q, v, p)) || !take_away(q, v, p))
         return;
     if (e)
         mark_env(p, e);
+    p->d = v->d;
+    p->plan.exclusions = exclusions;
     p->plan.self = v->d->me.id;
     p->plan.rules = places_rules_all(v->d);
     policy_plan(v->d->policy, &p->plan);

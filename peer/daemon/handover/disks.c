@@ -71,7 +71,7 @@ void handover_disk_learn(struct daemon *d, const struct handover_effect *fx)
         demands |= demand.needs > DISK_THIN || demand.snapshots;
     }
     if (demands && fx->err == VI_EREFUSED && fx->state == HANDOVER_SOURCE_ABORTED)
-        places_refused(d, &fx->guest->uuid, &fx->peer, fx->why);
+        places_exclude(d, &fx->guest->uuid, &fx->peer, PLACE_STORAGE, fx->why);
 }
 
 /* ---- at the destination: may they come? ---- */

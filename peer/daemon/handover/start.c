@@ -271,7 +271,8 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
     struct disk_demand demand;
 
     if (here->qcow2_snapshots && !b->wish.drops_snapshots) {
-        places_refused(b->d, &b->guest, &b->peer, "the snapshots in its qcow2 file can't migrate");
+        places_exclude(b->d, &b->guest, &b->peer, PLACE_STORAGE,
+                       "the snapshots in its qcow2 file can't migrate");
         return vi_fail(VI_EUNSUPPORTED, why, cap, "disk %s is a qcow2 file, so " HOST_HAS_SNAPSHOTS,
                        k->name);
     }
@@ -288,7 +289,8 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
     if (may_ride && b->unanswered)
         return vi_fail(VI_ETIMEDOUT, why, cap, "%s %s", host, call_failure_text(b->unanswered));
     if (may_ride && b->lacks_pool) {
-        places_refused(b->d, &b->guest, &b->peer, "that host has no pool for its snapshots");
+        places_exclude(b->d, &b->guest, &b->peer, PLACE_STORAGE,
+                       "that host has no pool for its snapshots");
         return vi_fail(VI_EUNSUPPORTED, why, cap, "%s has no `disk-pool`, so " HOST_HAS_SNAPSHOTS,
                        host);
     }

@@ -275,6 +275,21 @@ uint64_t host_disk_used_kb(const struct daemon *d, const struct hv_guest *g)
     return disks_kb(d, g, true);
 }
 
+uint64_t host_disk_space_kb(const struct daemon *d, const struct hv_disk *disks, unsigned n)
+{
+    uint64_t sectors = 0;
+
+    for (unsigned i = 0; i < n; i++) {
+        const struct disk_info *k =
+            disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &disks[i].id) : NULL;
+        struct disk_demand demand;
+
+        if (k && !k->record.below[0] && !*disk_demand_read(k->wish, &demand))
+            sectors += k->record.sectors;
+    }
+    return sectors / 2;
+}
+
 bool host_has_snapshots(const struct daemon *d, const struct hv_disk *disks, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {

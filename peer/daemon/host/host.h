@@ -216,6 +216,9 @@ const struct hv_guest *host_disk_guest(const struct daemon *d, const struct vi_i
 uint64_t host_disk_kb(const struct daemon *d, const struct hv_guest *g);
 /* The part of that which a migration copies: all but the holes of sparse files and thin volumes. */
 uint64_t host_disk_used_kb(const struct daemon *d, const struct hv_guest *g);
+/* Returns what the disks take of another host's `room`. Those with a home of their own take none.
+ */
+uint64_t host_disk_space_kb(const struct daemon *d, const struct hv_disk *disks, unsigned n);
 /* Is it a file in `disk-folder` of a host with a pool? `room` says nothing about its space then. */
 bool host_disk_is_beside_pool(const struct daemon *d, const struct disk_info *k);
 /* Has the operator taken a snapshot of one of these disks? */

@@ -21,8 +21,7 @@
 #include "peer/base/text.h"
 #include "peer/common/keeper/record.h"
 
-#define LOOK_EVERY  (5 * VI_SEC)
-#define REFUSED_FOR (10 * VI_MIN) /* a host may be upgraded, or get storage, meanwhile */
+#define LOOK_EVERY (5 * VI_SEC)
 
 /* ---- what this host offers ---- */
 
@@ -274,26 +273,14 @@ void places_warn_of_hidden(struct daemon *d, const struct env *e, struct objecti
 
 /* ---- does a guest suit a host? ---- */
 
-struct other {
-    const struct hv_offer *offer; /* NULL: not known */
-    uint64_t tsc;
-};
-
-static struct other look_at(struct daemon *d, const struct vi_id *host)
+static uint64_t tsc_of(struct daemon *d, const struct vi_id *host)
 {
     struct gossip_summary s;
     struct policy_load l;
-    if (vi_id_equal(host, &d->me.id))
-        return (struct other){.offer = known(d, places_cpu_digest(d))};
-    if (!gossip_summary_get(d->gossip, daemon_now(), host, &s) ||
-        policy_summary_decode(&l, s.bytes, s.len))
-        return (struct other){0};
-    return (struct other){.offer = known(d, l.cpu), .tsc = l.tsc};
-}
+    bool is_known = gossip_summary_get(d->gossip, daemon_now(), host, &s) &&
+                    !policy_summary_decode(&l, s.bytes, s.len);
 
-static bool suits(const struct hv_cpu *guest, const struct other *o, char *why, size_t cap)
-{
-    return !o->offer || hv_cpu_suits(guest, &o->offer->most, why, cap);
+    return is_known ? l.tsc : 0;
 }
 
 static bool slower_there(const struct hv_host *here, const struct hv_guest *g, uint64_t tsc)
@@ -324,57 +311,54 @@ static bool strands(struct daemon *d, const struct hv_guest *g, const struct vi_
                    here & 255);
 }
 
-void places_refused(struct daemon *d, const struct vi_id *guest, const struct vi_id *host,
-                    const char *why)
+/* `most_xen` is the newest Xen that the guest may get, or 0 for any. */
+static void exclude_cpus(struct daemon *d, const struct hv_cpu *guest, uint32_t most_xen,
+                         struct exclusions *x)
 {
-    struct refusal *r = &d->places->refusals[d->places->next_refusal++ % PLACES_REFUSALS];
+    for (unsigned i = 0; i <= PLACES_OFFERS; i++) {
+        uint64_t digest = i < PLACES_OFFERS ? d->places->offers[i].digest : places_cpu_digest(d);
+        bool is_listed = false;
 
-    *r = (struct refusal){.guest = *guest, .host = *host, .until = daemon_now() + REFUSED_FOR};
-    (void)vi_text_add(r->why, sizeof r->why, "%s", why);
+        for (unsigned k = 0; digest && k < x->n; k++)
+            is_listed |= x->of[k].cpu == digest;
+        if (!digest || is_listed)
+            continue;
+
+        const struct hv_cpu *there = &known(d, digest)->most;
+        struct place_exclusion e = {.cpu = digest, .reason = PLACE_XEN};
+        if (!hv_cpu_suits(guest, there, e.text, sizeof e.text))
+            e.reason = guest->xen > there->xen ? PLACE_XEN : PLACE_FEATURES;
+        else if (most_xen && there->xen > most_xen)
+            snprintf(e.text, sizeof e.text, "it couldn't return from Xen %u.%u there to %u.%u",
+                     there->xen >> 8, there->xen & 255, most_xen >> 8, most_xen & 255);
+        else
+            continue;
+        x->of[x->n++] = e;
+    }
 }
 
-static const char *refusal_of(const struct places *p, const struct vi_id *guest,
-                              const struct vi_id *host)
+void places_exclude_cpus(struct daemon *d, const struct hv_guest *g, struct exclusions *x)
 {
-    for (const struct refusal *r = p->refusals; r < p->refusals + PLACES_REFUSALS && r->until; r++)
-        if (vi_id_equal(&r->guest, guest) && vi_id_equal(&r->host, host) && daemon_now() < r->until)
-            return r->why;
-    return NULL;
+    bool must_return = g->visits && envs_of_guest(d, g);
+
+    exclude_cpus(d, &g->cpu, must_return ? host_machine(d)->offer.most.xen : 0, x);
 }
 
-void places_forget_refusals(struct daemon *d)
+void places_exclude_cpus_of_new(struct daemon *d, uint64_t cpu, bool is_levelled,
+                                struct exclusions *x)
 {
-    memset(d->places->refusals, 0, sizeof d->places->refusals);
-    d->places->next_refusal = 0;
-}
-
-const char *places_unsuited(void *arg, const struct vi_id *guest, const struct vi_id *host,
-                            bool *slow_clock)
-{
-    struct daemon *d = arg;
-    const struct hv_guest *g = host_guest(d, guest);
-    struct other o = look_at(d, host);
-    *slow_clock = false;
-    if (!g)
-        return NULL;
-    if (refusal_of(d->places, guest, host))
-        return refusal_of(d->places, guest, host);
-    if (!suits(&g->cpu, &o, d->places->why, sizeof d->places->why) ||
-        strands(d, g, host, o.offer, d->places->why, sizeof d->places->why))
-        return d->places->why;
-    *slow_clock = slower_there(host_machine(d), g, o.tsc);
-    return NULL;
-}
-
-bool places_suits_new(struct daemon *d, const struct vi_id *from, const struct vi_id *to,
-                      bool is_levelled, char *why, size_t cap)
-{
-    struct other a = look_at(d, from), b = look_at(d, to);
-    struct hv_cpu guest = a.offer ? a.offer->fresh : (struct hv_cpu){0};
+    struct hv_cpu guest = known(d, cpu) ? known(d, cpu)->fresh : (struct hv_cpu){0};
 
     if (is_levelled)
         hv_cpu_narrow(&guest, &d->places->level);
-    return suits(&guest, &b, why, cap);
+    exclude_cpus(d, &guest, 0, x);
+}
+
+bool places_slows_clock(void *daemon, const struct vi_id *guest, const struct vi_id *host)
+{
+    const struct hv_guest *g = host_guest(daemon, guest);
+
+    return g && slower_there(host_machine(daemon), g, tsc_of(daemon, host));
 }
 
 bool places_is_stuck(struct daemon *d, const struct hv_guest *g, char *why, size_t cap)
@@ -385,7 +369,7 @@ bool places_is_stuck(struct daemon *d, const struct hv_guest *g, char *why, size
 
     gossip_round(d->gossip, 0, &r);
     for (uint64_t digest; next_member(d, &r, &id, &digest); has_others = true)
-        if (suits(&g->cpu, &(struct other){.offer = known(d, digest)}, why, cap))
+        if (!known(d, digest) || hv_cpu_suits(&g->cpu, &known(d, digest)->most, why, cap))
             return false;
     return has_others;
 }
@@ -436,7 +420,7 @@ struct fitting {
 static void judge(struct fitting *f, const struct hv_guest *g, const uint8_t *body, size_t len,
                   struct places_fit *fit)
 {
-    struct other o = look_at(f->d, &f->host);
+    uint64_t tsc = tsc_of(f->d, &f->host);
     struct hv_offer offer;
     if (hv_offer_decode(&offer, body, len))
         return;
@@ -447,11 +431,11 @@ static void judge(struct fitting *f, const struct hv_guest *g, const uint8_t *bo
         return;
     }
     (void)strands(f->d, g, &f->host, &offer, fit->no_return, sizeof fit->no_return);
-    if (slower_there(host_machine(f->d), g, o.tsc))
+    if (slower_there(host_machine(f->d), g, tsc))
         snprintf(
             fit->cost, sizeof fit->cost,
             "reading the time may become slower: its clock has %.3f MHz, and the CPU there %.3f",
-            g->tsc_khz / 1e3, hv_tsc_unpack(o.tsc).khz / 1e3);
+            g->tsc_khz / 1e3, hv_tsc_unpack(tsc).khz / 1e3);
 }
 
 static void on_fits(void *arg, int err, const uint8_t *body, size_t len)

@@ -14,7 +14,7 @@
 const struct codec hostview_question_codec = CODEC(hostview_question, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_UINT(hostview_question, first, HOSTVIEW_GUESTS),
-    F_OPTIONAL(F_BOOL(hostview_question, unmanaged))));
+    F_OPTIONAL(F_BOOL(hostview_question, is_short))));
 
 static const struct codec guest_codec = CODEC(hostview_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(hostview_guest, uuid),
@@ -28,7 +28,14 @@ static const struct codec guest_codec = CODEC(hostview_guest, CODEC_UNBOUNDED, F
         F_BOOL(hostview_guest, moving), F_BOOL(hostview_guest, short_of_memory),
         F_BOOL(hostview_guest, short_of_cpu), F_BOOL(hostview_guest, pauses),
         F_BOOL(hostview_guest, by_order), F_BOOL(hostview_guest, more_obstacles)),
-    F_TEXT(hostview_guest, why_not)));
+    F_TEXT(hostview_guest, why_not),
+    F_OPTIONAL(F_CLAMPED(hostview_guest, vcpus, UINT16_MAX),
+        F_UNITS(hostview_guest, extra_kb, 1024, MOST_MIB),
+        F_UNITS(hostview_guest, space_kb, 1024, MOST_MIB),
+        F_BOOL(hostview_guest, is_visitor),
+        F_NIL_IF_ZERO(hostview_guest, standby, F_BYTES(hostview_guest, standby)),
+        F_NIL_IF_ZERO(hostview_guest, receiver, F_BYTES(hostview_guest, receiver))),
+    F_LATER));
 
 static const struct codec page_codec = CODEC(hostview_page, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(VERSION),

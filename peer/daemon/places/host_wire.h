@@ -23,6 +23,12 @@ struct hostview_guest {
      * than why_not. */
     bool pauses, by_order, more_obstacles;
     char why_not[HOSTVIEW_WHY]; /* why it isn't movable */
+
+    /* What else a destination is chosen by, as in struct policy_guest. Zeros in a short answer. */
+    unsigned vcpus;
+    uint64_t extra_kb, space_kb;
+    bool is_visitor;
+    struct vi_id standby, receiver;
 };
 
 struct hostview {
@@ -52,7 +58,7 @@ int hostview_decode(struct hostview_page *p, const uint8_t *data, size_t len);
 /* Guests that are in no environment come last, with an `env` of zero. */
 struct hostview_question {
     unsigned first;
-    bool unmanaged; /* always true: it asks for those, too */
+    bool is_short; /* the asker reads no optional fields of a guest */
 };
 extern const struct codec hostview_question_codec;
 

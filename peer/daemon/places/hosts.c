@@ -50,6 +50,18 @@ static void own_guest(struct daemon *d, struct hostview_guest *out, const struct
     }
 }
 
+static void add_placing(struct daemon *d, struct hostview_guest *out, const struct hv_guest *g)
+{
+    struct place_guest asks = policy_asks(d->policy, &g->uuid);
+
+    out->vcpus = g->vcpus;
+    out->extra_kb = g->extra_kb;
+    out->space_kb = asks.disk_kb;
+    out->is_visitor = asks.is_visitor;
+    out->standby = asks.standby;
+    out->receiver = asks.receiver;
+}
+
 static void unmanaged_guest(struct daemon *d, struct hostview_guest *out, const struct hv_guest *g)
 {
     *out = (struct hostview_guest){.uuid = g->uuid,
@@ -66,15 +78,18 @@ static void unmanaged_guest(struct daemon *d, struct hostview_guest *out, const 
 
 /* Counts all guests, but describes only n of them from `first` on, since that takes a while. */
 static void own_guests(struct daemon *d, struct hostview *h, struct hostview_guest *guests,
-                       unsigned first, unsigned n)
+                       unsigned first, unsigned n, bool is_short)
 {
     const struct hv_guest *g, *all = host_guests(d)->guest, *end = all + host_guests(d)->n;
     for (g = all; g < end && h->guests < HOSTVIEW_GUESTS; g++) {
         const struct env *e = envs_of_guest(d, g);
         if (!e || g->incoming || g->state == HV_SHUTDOWN)
             continue;
-        if (h->guests >= first && h->guests < first + n)
+        if (h->guests >= first && h->guests < first + n) {
             own_guest(d, &guests[h->guests], g, e);
+            if (!is_short)
+                add_placing(d, &guests[h->guests], g);
+        }
         h->guests++;
     }
 
@@ -116,11 +131,28 @@ int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_
     if (!host_hypervisor_there(d) || !host_recovered(d))
         return VI_EAGAIN; /* this host doesn't know its guests yet */
     own_host(d, &h);
-    own_guests(d, &h, guests, q.first, HOSTVIEW_PAGE);
+    own_guests(d, &h, guests, q.first, HOSTVIEW_PAGE, q.is_short);
     return hostview_encode(&h, guests, q.first, out, CALL_BODY_MAX);
 }
 
 /* ---- the others ---- */
+
+struct place_host places_host_of(struct daemon *d, const struct places_host *v)
+{
+    struct place_host h = {.id = v->id, .age = v->known ? 0 : VI_NEVER};
+    struct gossip_summary s;
+
+    if (!gossip_summary_get(d->gossip, daemon_now(), &v->id, &s) ||
+        policy_summary_decode(&h.load, s.bytes, s.len))
+        h.load = (struct policy_load){0};
+    h.load.draining = v->host.draining;
+    h.load.capacity_pct = v->host.capacity_pct;
+    h.load.demand_pct = v->host.demand_pct;
+    h.load.total_kb = v->host.total_kb;
+    h.load.free_kb = v->host.free_kb;
+    h.load.arrivals = v->host.arrivals;
+    return h;
+}
 
 static void free_views(void *state)
 {
@@ -152,7 +184,7 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
     if (!x->guest && !(x->guest = calloc(HOSTVIEW_GUESTS, sizeof *x->guest)))
         return GATHER_SKIP;
 
-    struct hostview_question q = {x->n, .unmanaged = true};
+    struct hostview_question q = {.first = x->n};
     *to = x->id;
     if (!vi_id_equal(to, &v->d->me.id))
         return encode_as(hostview_question, &q, out, CALL_BODY_MAX);
@@ -160,7 +192,7 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
     x->known = host_hypervisor_there(v->d) && host_recovered(v->d);
     if (x->known) {
         own_host(v->d, &x->host);
-        own_guests(v->d, &x->host, x->guest, 0, HOSTVIEW_GUESTS);
+        own_guests(v->d, &x->host, x->guest, 0, HOSTVIEW_GUESTS, false);
         x->n = x->host.guests;
     }
     return GATHER_SKIP;

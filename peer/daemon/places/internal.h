@@ -14,7 +14,7 @@ struct offered {
     uint8_t bytes[HV_OFFER_MAX], hash[HV_OFFER_HASH];
 };
 
-#define PLACES_REFUSALS 64
+#define PLACES_REFUSALS 1024
 
 struct places {
     struct {
@@ -35,16 +35,28 @@ struct places {
     unsigned next_offer;
     struct hv_cpu level; /* as stored; `xen` is 0 if that is all that this host offers */
     bool has_read_level;
-    struct refusal {
-        struct vi_id guest, host;
-        vi_time until;
-        char why[POLICY_REASON];
-    } refusals[PLACES_REFUSALS]; /* a ring */
-    unsigned next_refusal;
     bool asks_offer;
     vi_time next_look;
-    char why[POLICY_REASON];
+    /* asks.c */
+    struct refusal {
+        struct vi_id of; /* a guest or an environment */
+        vi_time until;
+        struct place_exclusion is;
+    } refusals[PLACES_REFUSALS];
+    unsigned n_refusals;
 };
+
+/* Each refusal and each kind of CPU is listed once at most, so there is always space. */
+struct exclusions {
+    unsigned n;
+    struct place_exclusion of[PLACES_REFUSALS + PLACES_OFFERS + 1];
+};
+
+/* cpus.c: adds the kinds of CPU and Xen to which a guest of this host can't migrate. */
+void places_exclude_cpus(struct daemon *d, const struct hv_guest *g, struct exclusions *x);
+/* The same for a guest that is made on a host with the digest `cpu`. */
+void places_exclude_cpus_of_new(struct daemon *d, uint64_t cpu, bool is_levelled,
+                                struct exclusions *x);
 
 /* hosts.c: like places_hosts_ask(), but asks only these hosts. */
 int places_hosts_ask_hosts(struct daemon *d, const struct vi_id *hosts, unsigned n,

@@ -3,22 +3,21 @@
 
 #include "peer/daemon/places/places.h"
 
-static bool one_peer(const struct daemon *d, const struct gossip_summary *s,
-                     struct policy_peer *out)
+static bool one_peer(const struct daemon *d, const struct gossip_summary *s, struct place_host *out)
 {
     out->id = s->id;
     out->age = s->age;
     return !vi_id_equal(&s->id, &d->me.id) && !policy_summary_decode(&out->load, s->bytes, s->len);
 }
 
-static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct policy_peer *out)
+static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct place_host *out)
 {
     const struct daemon *d = arg;
     struct gossip_summary s;
     return gossip_summary_get(d->gossip, now, id, &s) && one_peer(d, &s, out);
 }
 
-bool places_next_peer(void *daemon, vi_time now, size_t *pos, struct policy_peer *out)
+bool places_next_peer(void *daemon, vi_time now, size_t *pos, struct place_host *out)
 {
     const struct daemon *d = daemon;
     struct gossip_summary s;
@@ -28,7 +27,7 @@ bool places_next_peer(void *daemon, vi_time now, size_t *pos, struct policy_peer
     return false;
 }
 
-static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsigned most)
+static unsigned peers_of(void *arg, vi_time now, struct place_host *peers, unsigned most)
 {
     struct daemon *d = arg;
     struct gossip_round r;

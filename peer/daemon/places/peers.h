@@ -7,6 +7,6 @@
 /* Sets the functions that list hosts. Their `peers_arg` must be the daemon. */
 void places_peers_attach(struct policy_config *c);
 /* One of them: `next_peer`. */
-bool places_next_peer(void *daemon, vi_time now, size_t *pos, struct policy_peer *out);
+bool places_next_peer(void *daemon, vi_time now, size_t *pos, struct place_host *out);
 
 #endif

@@ -113,6 +113,8 @@ int places_hosts_ask(struct daemon *d, places_hosts_wanted *wanted,
 /* The same question to one host. */
 int places_hosts_ask_one(struct daemon *d, const struct vi_id *host,
                          void (*done)(struct places_hosts *v), const void *arg, size_t size);
+/* Describes a host for the matcher by its answer, and otherwise by its summary. */
+struct place_host places_host_of(struct daemon *d, const struct places_host *v);
 /* Writes the fields `silent`, with the names, and `unasked`. */
 void places_write_missing(struct vi_writer *w, const struct places_hosts *v);
 /* Answers such a question of another host (CALL_VIEW). */
@@ -127,17 +129,8 @@ uint64_t places_cpu_digest(struct daemon *d);
  * level of its guests as `most`, which is empty if they have none. */
 int places_cpu_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 void places_cpu_turn(struct daemon *d, vi_time now);
-/* That host has refused the guest for a reason that only an operator can remove. For a while, or
- * until it is forgotten, places_unsuited() says so, and the policy chooses among the others. */
-void places_refused(struct daemon *d, const struct vi_id *guest, const struct vi_id *host,
-                    const char *why);
-void places_forget_refusals(struct daemon *d);
-/* Of struct policy_config: can a guest of this host run on that one? */
-const char *places_unsuited(void *arg, const struct vi_id *guest, const struct vi_id *host,
-                            bool *slow_clock);
-/* Could a guest that was made on `from` run on `to`? False: why has the reason. */
-bool places_suits_new(struct daemon *d, const struct vi_id *from, const struct vi_id *to,
-                      bool is_levelled, char *why, size_t cap);
+/* Of struct policy_config. */
+bool places_slows_clock(void *daemon, const struct vi_id *guest, const struct vi_id *host);
 
 /* Can no other member run this guest? Then why has the reason of one. */
 bool places_is_stuck(struct daemon *d, const struct hv_guest *g, char *why, size_t cap);
@@ -175,9 +168,35 @@ typedef void places_fits(void *arg, const struct places_fit *fit);
 int places_fit_ask(struct daemon *d, const struct vi_id *guest, const struct vi_id *host,
                    places_fits *then, void *arg);
 
+/* ---- asks.c: what guests ask of hosts, for the matcher (policy/place/) ----
+ * Each list of exclusions is valid until the next call of any of these functions. */
+
+/* Keeps a guest, or all guests of an environment, from that host for a while. The reason must be a
+ * lasting one. `text` may be "". */
+void places_exclude(struct daemon *d, const struct vi_id *guest_or_env, const struct vi_id *host,
+                    enum place_reason reason, const char *text);
+void places_forget_exclusions(struct daemon *d);
+/* Lists the exclusions of a guest that runs here: those above, and by CPU features and Xen. */
+unsigned places_exclusions(void *daemon, const struct vi_id *guest,
+                           const struct place_exclusion **out);
+/* Lists the kinds of CPU and Xen to which a guest couldn't migrate that was made on `from`. */
+unsigned places_exclusions_of_new(struct daemon *d, const struct place_host *from, bool is_levelled,
+                                  const struct place_exclusion **out);
+/* Describes a guest that is off or new by its rules, its replica and its exclusions. The caller
+ * adds its size. */
+struct place_guest places_asks(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
+                               const char *name);
+/* Calls place_request_of() for nodes that don't run, with the environment's exclusions and all
+ * hosts that are known here. */
+void places_request(void *daemon, const struct vi_id *env, struct place_guest *nodes, unsigned n,
+                    size_t bytes, struct place_request *out);
+/* Describes the environment's nodes that run on this host, for a migration. */
+void places_request_running(struct daemon *d, const struct vi_id *env, size_t bytes,
+                            struct place_request *out);
+
 /* ---- guest_names.c: names of guests on any host ---- */
-/* Finds a guest's name by its tag (policy/host/rules.h). Returns NULL if the name isn't known here.
- * The result is valid until the event loop's next iteration. */
+/* Finds a guest's name by its tag (policy/place/rules.h). Returns NULL if the name isn't known
+ * here. The result is valid until the event loop's next iteration. */
 const char *places_guest_name(const struct daemon *d, const uint8_t tag[POLICY_RULE_TAG]);
 typedef void places_names_then(struct daemon *d, struct rpc_call *call, const struct env *e);
 /* Asks the environment's hosts for the names of its guests, then calls `then`. */

@@ -164,14 +164,13 @@ const struct policy_rule *places_rules_against(struct daemon *d, const struct en
                                                const struct vi_id *guest, const struct vi_id *host,
                                                char text[POLICY_RULE_TEXT])
 {
-    struct policy_rules v = {.rule = e->rule, .n = e->n_rules};
-    const struct policy_rule *rule;
-    uint8_t tag[POLICY_RULE_TAG];
+    struct place_guest asks = {.env = e->def.id, .rules = {.rule = e->rule, .n = e->n_rules}};
     if (e->n_rules == 0)
         return NULL;
-    policy_rule_tag(guest, tag);
-    places_of(d, e, &v);
-    rule = policy_rule_against(&v, &e->def.id, tag, host);
+
+    policy_rule_tag(guest, asks.tag);
+    places_of(d, e, &asks.rules);
+    const struct policy_rule *rule = place_permits(&asks, &(struct place_host){.id = *host}).rule;
     if (rule)
         policy_rule_text(rule, text);
     return rule;

@@ -377,7 +377,7 @@ static void begin_drain(struct daemon *d, const struct drainword_order *o, const
     daemon_keep_number(d, "drain-since", d->orders->drain_since);
     daemon_keep_number(d, "drain-within", d->orders->drain_within);
     daemon_keep_number(d, "drain", d->orders->drain_until);
-    places_forget_refusals(d);
+    places_forget_exclusions(d);
     host_set_draining(d, true);
     policy_set_draining(d->policy, daemon_now(), true);
 }

@@ -107,7 +107,7 @@ static bool is_movable_now(struct daemon *d, const struct policy_choosing *c)
 
 static void on_hosts(struct places_hosts *v)
 {
-    static struct policy_peer peers[VIEWS_MOST];
+    static struct place_host peers[VIEWS_MOST];
     const struct policy_choosing *c = v->arg;
     char why[HANDOVER_WHY] = "";
     struct vi_id peer;
@@ -118,16 +118,9 @@ static void on_hosts(struct places_hosts *v)
         return;
     }
 
-    for (unsigned i = 0; i < v->n; i++) {
-        const struct hostview *h = &v->view[i].host;
-        if (v->view[i].known && !vi_id_equal(&v->view[i].id, &v->d->me.id))
-            peers[n++] = (struct policy_peer){.id = v->view[i].id,
-                                              .load = {.capacity_pct = h->capacity_pct,
-                                                       .demand_pct = h->demand_pct,
-                                                       .total_kb = h->total_kb,
-                                                       .free_kb = h->free_kb,
-                                                       .draining = h->draining}};
-    }
+    for (unsigned i = 0; i < v->n; i++)
+        if (!vi_id_equal(&v->view[i].id, &v->d->me.id))
+            peers[n++] = places_host_of(v->d, &v->view[i]);
     err = policy_operator_choice_of(v->d->policy, &c->guest, is_movable_now(v->d, c), peers, n,
                                     &peer, why, sizeof why);
     if (!err)

@@ -173,28 +173,31 @@ static bool is_ruled_out(struct daemon *d, const struct kept_guest *g, const str
     return env && places_rules_against(d, env, &g->is.uuid, host, rule);
 }
 
-static bool has_only_replica(const struct daemon *d, const struct kept_guest *g,
-                             const struct vi_id *host)
-{
-    const struct vi_id receiver = host_only_receiver(d, &g->is.env, &g->is.uuid, g->is.name);
-
-    return vi_id_equal(&receiver, host);
-}
-
-static bool is_better(const struct daemon *d, const struct kept_guest *g,
-                      const struct places_host *h, const struct places_host *than)
-{
-    if (has_only_replica(d, g, &h->id))
-        return false;
-    return has_only_replica(d, g, &than->id) || h->host.free_kb > than->host.free_kb;
-}
-
 static struct place_guest size_of(const struct kept_guest *g)
 {
     struct hv_description desc;
 
-    return guest_described(&g->is, &desc) ? (struct place_guest){desc.target_kb, desc.vcpus}
-                                          : (struct place_guest){0};
+    return guest_described(&g->is, &desc)
+               ? (struct place_guest){.kb = desc.target_kb, .vcpus = desc.vcpus}
+               : (struct place_guest){0};
+}
+
+/* A guest that stays off needs no memory. A host says by itself whether it has space for disks. */
+static struct place_guest describe(struct daemon *d, const struct errand *e,
+                                   const struct kept_guest *g)
+{
+    struct place_guest asks = places_asks(d, &g->is.env, &g->is.uuid, g->is.name),
+                       size = size_of(g);
+
+    asks.kb = e->kind == ERRAND_START ? size.kb : 0;
+    asks.vcpus = size.vcpus;
+    asks.crowds = true;
+    return asks;
+}
+
+static bool is_untried(const struct daemon *d, const struct errand *e, const struct vi_id *host)
+{
+    return !vi_id_equal(host, &d->me.id) && !vi_id_among(e->failed, e->n_failed, host);
 }
 
 static bool stays_off(const struct daemon *d, const struct errand *e)
@@ -208,18 +211,17 @@ static void on_hosts(struct places_hosts *v)
     struct daemon *d = v->d;
     struct errand *e = errand_of(d, v->arg);
     const struct kept_guest *g = keeper_find(d->keeper, v->arg);
-    const struct places_host *best = NULL;
-    char rule[POLICY_RULE_TEXT];
+    struct place_host hosts[VIEWS_MOST];
+    unsigned n = 0;
     if (!e || e->state != ERRAND_ASKS)
         return;
 
-    uint64_t needs_kb = g && e->kind == ERRAND_START ? size_of(g).kb : 0;
     for (const struct places_host *h = v->view; g && h < v->view + v->n; h++)
-        if (h->known && !h->host.draining && h->host.free_kb >= needs_kb &&
-            !vi_id_equal(&h->id, &d->me.id) && !vi_id_among(e->failed, e->n_failed, &h->id) &&
-            !is_ruled_out(d, g, &h->id, rule) && (!best || is_better(d, g, h, best)))
-            best = h;
+        if (is_untried(d, e, &h->id))
+            hosts[n++] = places_host_of(d, h);
 
+    const struct place_guest asks = g ? describe(d, e, g) : (struct place_guest){0};
+    const struct place_host *best = place_choose(&asks, hosts, n, place_by_memory).host;
     if (!stays_off(d, e)) {
         wait_for(e, LOOK_AGAIN);
     } else if (!best) {
@@ -283,36 +285,29 @@ static bool awaits_figures(struct daemon *d, const struct errand *e, const struc
     return daemon_now() - e->began < FIGURES_MOST && !policy_is_younger(d, e->began);
 }
 
-/* A guest stays where it was created as it would stay at home: unless it lacks CPUs there, and gets
- * more elsewhere. */
-static bool is_worth_leaving(const struct place_guest *g, const struct place_host *here,
-                             const struct place_host *there)
+/* Finds a host that is clearly better for a start than this one. False: there is none. */
+static bool find_better_host(const struct provision_loads *l, struct errand *e,
+                             const struct kept_guest *g)
 {
-    struct place_site site = {1, {*here}};
-    struct place_home home = place_at_home(g, 1, &site);
+    bool may_stay = fits_here(l->d, g);
+    const struct place_guest asks = describe(l->d, e, g);
+    const struct place_host *here = NULL;
+    struct place_host others[PROVISION_HOSTS];
+    unsigned n = 0;
 
-    site.host[0] = *there;
-    return place_is_worth_leaving(g, 1, home, &site);
-}
-
-/* NULL: no host is better than this one. */
-static const struct provision_host *better_host(const struct provision_loads *l,
-                                                const struct errand *e, const struct kept_guest *g)
-{
-    const struct provision_host *best = NULL, *here = NULL;
-    struct place_guest size = size_of(g);
-    char rule[POLICY_RULE_TEXT];
-
-    for (const struct provision_host *h = l->host; h < l->host + l->n; h++)
+    for (const struct place_host *h = l->host; h < l->host + l->n; h++)
         if (vi_id_equal(&h->id, &l->d->me.id))
             here = h;
-        else if (h->is.free_kb >= size.kb && !vi_id_among(e->failed, e->n_failed, &h->id) &&
-                 !is_ruled_out(l->d, g, &h->id, rule) && !has_only_replica(l->d, g, &h->id) &&
-                 (!best || place_is_better(&size, &h->is, &best->is)))
-            best = h;
+        else if (is_untried(l->d, e, &h->id))
+            others[n++] = *h;
 
-    bool may_stay = here && fits_here(l->d, g) && !has_only_replica(l->d, g, &here->id);
-    return best && may_stay && !is_worth_leaving(&size, &here->is, &best->is) ? NULL : best;
+    const struct place_host *best = place_choose(&asks, others, n, place_by_pace).host;
+    if (!best || place_tier(&asks, best) > PLACE_TIER_USUAL)
+        return false;
+
+    e->peer = best->id;
+    return !may_stay || !here || place_tier(&asks, here) == PLACE_TIER_RECEIVER ||
+           place_is_worth_leaving(&asks, here, best);
 }
 
 static void on_loads(const struct provision_loads *l)
@@ -322,10 +317,8 @@ static void on_loads(const struct provision_loads *l)
     if (!e || e->state != ERRAND_ASKS)
         return;
 
-    const struct provision_host *best = g && stays_off(l->d, e) ? better_host(l, e, g) : NULL;
-    if (best) {
+    if (g && stays_off(l->d, e) && find_better_host(l, e, g)) {
         g->watch.moves_off = true;
-        e->peer = best->id;
         offer(l->d, e);
     } else {
         e->is_new = e->seeks_cpus = false; /* it starts as any other guest does */

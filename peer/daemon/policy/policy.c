@@ -74,7 +74,8 @@ static struct policy_config configured(struct daemon *d)
     if (c->migration_bandwidth)
         p.bandwidth_kbps = p.bandwidth_limit_kbps = (double)c->migration_bandwidth * 1024;
     places_peers_attach(&p);
-    p.unsuited = places_unsuited;
+    p.exclusions = places_exclusions;
+    p.slows_clock = places_slows_clock;
     p.pace = pace_of;
     p.unsent = unsent_of;
     p.wakes_host = host_wakes_member;
@@ -128,11 +129,21 @@ void policy_mode(struct daemon *d)
 
 /* ---- the snapshot ---- */
 
-static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_guest *g,
-                      const struct env *e)
+static void add_disks(struct daemon *d, struct policy_guest *p, const struct hv_guest *g)
 {
     struct survive_view protection;
 
+    p->disk_kb = host_disk_used_kb(d, g);
+    p->space_kb = host_disk_space_kb(d, g->disks, g->n_disks);
+    p->has_standby = host_disk_kb(d, g) && host_guest_protected(d, &g->uuid);
+    if (p->has_standby && survive_find(d->survive, &g->uuid, &protection))
+        p->swaps_with = protection.swaps_with;
+    p->receiver = host_only_receiver(d, &p->env, &g->uuid, g->name);
+}
+
+static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_guest *g,
+                      const struct env *e)
+{
     memset(p, 0, sizeof *p);
     p->uuid = g->uuid;
     p->env = e->def.id;
@@ -166,11 +177,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->frozen = s.view.migrating;
     p->waits =
         p->frozen && !handover_has_guest(d->handovers, &g->uuid) && !handover_begins(d, &g->uuid);
-    p->disk_kb = host_disk_used_kb(d, g);
-    p->has_standby = host_disk_kb(d, g) && host_guest_protected(d, &g->uuid);
-    if (p->has_standby && survive_find(d->survive, &g->uuid, &protection))
-        p->swaps_with = protection.swaps_with;
-    p->receiver = host_only_receiver(d, &e->def.id, &g->uuid, g->name);
+    add_disks(d, p, g);
     p->extra_kb = g->extra_kb;
     p->hosts_own = envs_is_foreign(d, e) && !visitor_env(d, &g->uuid);
     p->pause_s = host_standstill_of(d, g);
@@ -300,6 +307,9 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     s->cpu = places_cpu_digest(d);
     s->tsc = hv_tsc_pack(&host_machine(d)->tsc);
     s->has_pool = d->cfg.disk_pool[0];
+    s->pool_cpus = host_machine(d)->pool_cpus;
+    s->disk_known = host_disks(d)->known;
+    s->disk_free_kb = host_disks(d)->room / 2;
     envmove_snapshot(d);
     provision_snapshot(d);
     s->arrivals = host_arrivals(d);
@@ -581,7 +591,7 @@ void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struc
     if (policy_off_moved(d, guest, err, why))
         return;
     if (told && lacks_shared_disk(d, guest, err, why)) {
-        places_refused(d, guest, peer, why);
+        places_exclude(d, guest, peer, PLACE_STORAGE, why);
         ev.soon = true; /* another host is tried */
     }
     if (ev.soon)

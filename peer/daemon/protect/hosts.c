@@ -104,11 +104,12 @@ static bool has_disk_in_pool(const struct protected_guest *pg)
 /* A guest that boots uses all its vCPUs, and visitors give way to it. */
 static bool has_free_cpus(const struct protected_guest *pg, const struct policy_load *load)
 {
-    const struct policy_needs needs = {.pct = 100.0 * pg->recipe.description.vcpus};
-    const struct policy_peer cpus = {.load = {.capacity_pct = load->capacity_pct,
-                                              .demand_pct = load->demand_pct - load->yielding_pct}};
+    struct place_guest asks = {.pct = 100.0 * pg->recipe.description.vcpus};
+    const struct place_host cpus = {.load = {.capacity_pct = place_capacity_pct(load),
+                                             .demand_pct = load->demand_pct - load->yielding_pct}};
 
-    return !policy_peer_full(pg->d->policy, &cpus, &needs);
+    policy_add_limits(pg->d->policy, policy_own_load(pg->d->policy)->capacity_pct, &asks);
+    return place_fits(&asks, &cpus);
 }
 
 bool protect_lacks_cpus(void *arg, const struct vi_id *guest)
@@ -124,22 +125,21 @@ static enum merit as_standby(struct daemon *d, const struct protected_guest *pg,
                              const struct vi_id *host, const struct policy_load *load)
 {
     const struct env *e = envs_by_id(d, &pg->recipe.description.vifs[0].environment);
-    char rule[POLICY_RULE_TEXT];
 
     if (!e || vi_id_equal(host, &d->me.id) || (load && !load->total_kb))
         return MERIT_NONE;
     if (!load)
         return MERIT_UNKNOWN;
 
-    if (load->draining || load->free_kb < pg->recipe.kb ||
-        places_rules_against(d, e, &pg->guest, host, rule))
+    struct place_guest asks = places_asks(d, &e->def.id, &pg->guest, pg->recipe.description.name);
+    const struct place_host h = {.id = *host, .load = *load};
+    asks.kb = pg->recipe.kb;
+    asks.crowds = true;
+    if (!place_fits(&asks, &h))
         return MERIT_POOR;
     if (!load->has_pool && has_disk_in_pool(pg))
         return MERIT_LOSES_SNAPSHOTS;
-
-    const struct vi_id receiver =
-        host_only_receiver(d, &e->def.id, &pg->guest, pg->recipe.description.name);
-    if (vi_id_equal(&receiver, host))
+    if (vi_id_equal(&asks.receiver, host))
         return MERIT_HAS_ONLY_REPLICA;
 
     const enum merit merit = best_merit(pg, host);

@@ -180,15 +180,7 @@ enum provision_difference {
 
 /* ---- what the core asks of its owner ---- */
 
-/* A host that might get guests. */
-struct provision_host {
-    struct vi_id id;
-    struct place_host is;
-    bool receives; /* it has the environment's only replicas, so it comes last */
-    uint64_t cpu;  /* as in struct policy_load */
-};
-
-/* Another domain that might, by its summary. */
+/* Another domain that might get guests, by its summary. */
 struct provision_domain {
     char name[PROVISION_DOMAIN];
     struct place_domain is;
@@ -215,6 +207,7 @@ struct provision_terms {
     bool is_automatic; /* its mode is `auto`, so they migrate for CPUs, too */
     bool on_lan;
     bool grant_has_ended;
+    struct vi_id receiver;          /* has the only replicas of new guests; zero: no host has */
     uint32_t run_time_s;            /* 0: it is no job */
     unsigned most_vcpus;            /* that may run beside the head, by its grant; 0: any */
     char sent_to[PROVISION_DOMAIN]; /* the other domain that an operator has moved it to, or "" */
@@ -256,7 +249,7 @@ struct provision_hooks {
     /* Living hosts of that domain that take guests, as they are now. Returns how many, or VI_EAGAIN
      * while they are being asked. Another domain may refuse: then it returns an error with why. */
     int (*candidates)(void *arg, const struct provision_search *s,
-                      struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY]);
+                      struct place_host out[PROVISION_HOSTS], char why[PROVISION_WHY]);
     /* The other domains in which the environment may get new guests. The figures of a silent one
      * are 0. Without this hook and the next two, all guests are made at home. */
     unsigned (*domains)(void *arg, const struct vi_id *env,
@@ -276,6 +269,9 @@ struct provision_hooks {
     void (*wish)(void *arg, const struct vi_id *env, const struct turn_request *r,
                  const char *domain);
     void (*verdict)(void *arg, const struct vi_id *env, struct provision_verdict *out);
+    /* As places_request(). Without it, a wish describes the nodes only by their size. */
+    void (*request)(void *arg, const struct vi_id *env, struct place_guest *nodes, unsigned n,
+                    size_t bytes, struct place_request *out);
     /* The time since 1970, by which a job knows after a restart how long it has waited. */
     vi_time (*wall)(void *arg);
     /* Without this hook and the next two, nodes start where they are. */

@@ -183,9 +183,8 @@ struct provision_item {
 
 /* A host in a job. */
 struct provision_job_host {
-    struct provision_host h;
-    unsigned planned; /* guests of this job that are to run there */
-    bool refused;     /* it has no room for another guest */
+    struct place_host h;
+    bool refused; /* it has no room for another guest */
     /* JOB_LOOKING */
     bool other;               /* it has no guests by the survey, and needn't answer */
     bool listed;              /* it has told of all its guests */
@@ -278,7 +277,7 @@ struct provision_turn {
     bool has_come;
     bool is_noted;             /* its record says that it waits */
     vi_time since, since_wall; /* it has waited, by both clocks */
-    vi_time again;
+    vi_time again, describe_at;
 };
 
 /* How far a START is with the choice of its hosts. */
@@ -439,9 +438,10 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
                             const struct provision_answer *a);
 
 /* place/core_hosts.c */
-/* How many guests the largest `spread` rule with this one has, in the file or the environment. */
-unsigned provision_widest_spread(const struct provision *m, const struct provision_job *j,
-                                 const struct provision_item *t);
+/* Describes a guest for the matcher. Its rules are the environment's and the file's, and are valid
+ * until the next call. */
+struct place_guest provision_asks(const struct provision *m, const struct provision_job *j,
+                                  const struct provision_item *t);
 /* Gives each guest a host that has none. Returns 0, VI_EAGAIN while the hosts aren't known yet, or
  * VI_EFULL with why. */
 int provision_place(struct provision *m, vi_time now, struct provision_job *j,
@@ -478,6 +478,8 @@ void provision_undo_run_time(struct provision *m, struct provision_job *j);
 bool provision_may_count(struct provision *m, vi_time now, struct provision_job *j);
 /* Must the START wait for its grant, or for an earlier one? Then its `why` says so. */
 bool provision_is_held(const struct provision *m, struct provision_job *j);
+/* Returns whether the item is a node that the START is to start. */
+bool provision_is_off_node(const struct provision_item *t);
 /* Returns the wish for the nodes that it starts, of kind NONE if they need no turn. `domain` gets
  * the other domain in which they must run, or "". */
 struct turn_request provision_start_request(const struct provision *m,

@@ -74,7 +74,7 @@ const struct env_closing *provision_closing(const struct daemon *d, const struct
  * core.h */
 bool provision_newcomers(void *daemon);
 int provision_search(void *daemon, const struct provision_search *q,
-                     struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY]);
+                     struct place_host out[PROVISION_HOSTS], char why[PROVISION_WHY]);
 unsigned provision_domains(void *daemon, const struct vi_id *env,
                            struct provision_domain out[PROVISION_DOMAINS]);
 bool provision_domain_of(void *daemon, const struct vi_id *host, char domain[PROVISION_DOMAIN]);

@@ -211,18 +211,6 @@ static bool unsure(void *arg, const struct vi_id *env, bool is_new, char *why, s
     return e && (is_new ? envs_say_absent(arg, e, why, cap) : provision_unsure(arg, e, why, cap));
 }
 
-/* No choice of guests names one that is still to be made. */
-static int candidates(void *arg, const struct provision_search *s,
-                      struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
-{
-    const struct vi_id receiver = host_only_receiver(arg, &s->env, &(struct vi_id){0}, "");
-    int n = provision_search(arg, s, out, why);
-
-    for (int i = 0; i < n; i++)
-        out[i].receives = vi_id_equal(&out[i].id, &receiver);
-    return n;
-}
-
 static void made_abroad(void *arg, const struct vi_id *job, const struct vi_id *env,
                         const char *domain, unsigned vcpus)
 {
@@ -240,7 +228,8 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .env_open = env_open,
                                        .can_take = can_take,
                                        .tables_kb = tables_kb,
-                                       .candidates = candidates,
+                                       .candidates = provision_search,
+                                       .request = places_request,
                                        .is_revoked = is_revoked,
                                        .newcomers = provision_newcomers,
                                        .domains = provision_domains,

@@ -56,7 +56,7 @@ bool provision_takes_invitation(struct daemon *d, const uint8_t *body, size_t le
     return true;
 }
 
-static void pass_on(struct daemon *d, const struct provision_host *hosts, unsigned n, struct env *e)
+static void pass_on(struct daemon *d, const struct place_host *hosts, unsigned n, struct env *e)
 {
     const struct provision_question q = {PROVISION_ASK_INVITE, .env = e->def.id};
     uint8_t bytes[PROVISION_QUESTION_MAX];
@@ -65,7 +65,7 @@ static void pass_on(struct daemon *d, const struct provision_host *hosts, unsign
         return;
 
     d->provision->invites_from = daemon_now() + INVITE_GAP;
-    for (const struct provision_host *h = hosts; h < hosts + n; h++)
+    for (const struct place_host *h = hosts; h < hosts + n; h++)
         if (vi_id_equal(&h->id, &d->me.id))
             provision_take_part(d, e);
         else
@@ -73,21 +73,21 @@ static void pass_on(struct daemon *d, const struct provision_host *hosts, unsign
 }
 
 /* Those that take part already count, or the home would take them for the invited ones. */
-static unsigned count_hosts(struct daemon *d, const struct env *e,
-                            const struct provision_host *invited, unsigned n)
+static unsigned count_hosts(struct daemon *d, const struct env *e, const struct place_host *invited,
+                            unsigned n)
 {
     unsigned all = envs_takes_part(e);
 
     for (unsigned i = 0; i < e->n_participants; i++)
         all += net_is_alive(d, &e->participants[i]);
-    for (const struct provision_host *h = invited; h < invited + n; h++)
+    for (const struct place_host *h = invited; h < invited + n; h++)
         all += vi_id_equal(&h->id, &d->me.id) ? !envs_takes_part(e) : !envs_has_host(e, &h->id);
     return all;
 }
 
 /* Those on which the queue keeps CPUs for a job's nodes. */
 static unsigned planned_hosts(struct daemon *d, const struct env *e,
-                              struct provision_host out[PROVISION_HOSTS])
+                              struct place_host out[PROVISION_HOSTS])
 {
     struct vi_id of_node[TURN_NODES];
     int nodes = queue_planned(d, &e->def.id, of_node);
@@ -96,16 +96,17 @@ static unsigned planned_hosts(struct daemon *d, const struct env *e,
     _Static_assert(TURN_NODES <= PROVISION_HOSTS, "each node may have a host of its own");
     for (int i = 0; i < nodes; i++)
         if (n == 0 || !vi_id_equal(&out[n - 1].id, &of_node[i])) /* a host's nodes are in a row */
-            out[n++] = (struct provision_host){.id = of_node[i]};
+            out[n++] = (struct place_host){.id = of_node[i]};
     return n;
 }
 
 static unsigned best_hosts(struct daemon *d, const struct hv_description *node, unsigned nodes,
-                           struct provision_host out[PROVISION_HOSTS])
+                           struct place_host out[PROVISION_HOSTS])
 {
-    unsigned n = provision_candidates(d, &(struct place_guest){node->target_kb, node->vcpus}, out);
+    unsigned n = provision_candidates(
+        d, &(struct place_guest){.kb = node->target_kb, .vcpus = node->vcpus}, out);
 
-    while (n > nodes + SPARE_HOSTS || (n && out[n - 1].is.free_kb < node->target_kb))
+    while (n > nodes + SPARE_HOSTS || (n && out[n - 1].load.free_kb < node->target_kb))
         n--;
     return n;
 }
@@ -113,7 +114,7 @@ static unsigned best_hosts(struct daemon *d, const struct hv_description *node, 
 static int invite(struct daemon *d, struct env *e, const struct provision_question *q,
                   struct provision_answer *a)
 {
-    struct provision_host hosts[PROVISION_HOSTS];
+    struct place_host hosts[PROVISION_HOSTS];
     struct hv_description node;
     if (hv_description_decode(&node, q->description, q->len))
         return vi_fail(VI_EINVAL, a->why, sizeof a->why, "the nodes' description can't be read");
@@ -125,7 +126,7 @@ static int invite(struct daemon *d, struct env *e, const struct provision_questi
 
     const struct env_ordered all = {q->number, q->number * node.vcpus, q->number * node.target_kb};
     for (unsigned i = 0; i < n; i++)
-        free_kb += hosts[i].is.free_kb;
+        free_kb += hosts[i].load.free_kb;
     int err = quotas_reserve(d, &q->job, e, &all, free_kb, a->why, sizeof a->why);
     if (err)
         return err;

@@ -36,7 +36,7 @@ static bool terms(void *arg, const struct vi_id *id, struct turn_terms *out)
 }
 
 /* The gossip keeps the summary of a host that has just died. */
-static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+static bool next_peer(void *arg, vi_time now, size_t *pos, struct place_host *out)
 {
     while (places_next_peer(arg, now, pos, out))
         if (net_is_alive(arg, &out->id))

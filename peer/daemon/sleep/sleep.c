@@ -18,7 +18,7 @@
 
 /* ---- what the core is told ---- */
 
-static bool next_load(void *arg, size_t *pos, struct policy_peer *out)
+static bool next_load(void *arg, size_t *pos, struct place_host *out)
 {
     const struct daemon *d = arg;
     struct gossip_summary s;
@@ -46,7 +46,7 @@ static struct sleep_config configured(struct daemon *d)
         .rise = d->cfg.sleep_headroom,
         .fill = d->cfg.range_high,
         .next_load = next_load,
-        .unsuited = places_unsuited,
+        .exclusions = places_exclusions,
         .arg = d};
 }
 

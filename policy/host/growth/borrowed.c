@@ -98,13 +98,12 @@ static uint64_t kept_for_cache(const struct guest_state *g)
 /* The largest size with which another host would take it. */
 static uint64_t room_elsewhere_kb(struct policy *p, vi_time now, const struct guest_state *g)
 {
-    const struct policy_needs any = {.crowds = true};
+    const struct place_guest any = policy_describe(p, g, &(struct policy_needs){.crowds = true});
     uint64_t most = 0;
 
     policy_look(p, now, POLICY_PEERS);
-    for (const struct policy_peer *q = p->peers; q < p->peers + p->n_peers; q++)
-        if (q->load.free_kb > most && !policy_peer_full(p, q, &any) &&
-            !policy_ruled_out(p, g, &q->id))
+    for (const struct place_host *q = p->peers; q < p->peers + p->n_peers; q++)
+        if (q->load.free_kb > most && place_fits(&any, q))
             most = q->load.free_kb;
     return vi_excess(most, g->in.extra_kb);
 }

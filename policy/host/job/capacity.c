@@ -3,7 +3,7 @@
 
 #include <math.h>
 
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/visitors.h"
 
 #define SMOOTH 0.2 /* the weight of the latest evaluation in dom0's use */

@@ -5,7 +5,7 @@
 
 #include "policy/host/job/capacity.h"
 #include "policy/host/job/job.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/visitors.h"
 
 /* A guest that crowds another host must get this many times as much there. Less may be noise. */

@@ -3,7 +3,7 @@
 #include "policy/host/job/gather.h"
 
 #include "policy/host/job/job.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/payoff.h"
 
 #define LOOK_EVERY 2    /* evaluations */
@@ -43,17 +43,17 @@ const char *gather_unfit(const struct policy *p, const struct guest_state *g,
 
 /* Of its hosts that have room for all, the one with most ranks, and then with the lowest id. NULL:
  * there is none, or it is this one. */
-static const struct policy_peer *meeting_place(struct policy *p, vi_time now,
-                                               const struct guest_state *g)
+static const struct place_host *meeting_place(struct policy *p, vi_time now,
+                                              const struct guest_state *g)
 {
-    const struct policy_peer *best = NULL;
+    const struct place_host *best = NULL;
     unsigned most = has_room_for_all(p, g, &p->self, &p->load) ? ranks_on(p, g, &p->self) : 0;
 
     for (const struct policy_place *at = p->places; at < p->places + p->n_places; at++) {
         if (!vi_id_equal(&at->env, &g->in.env) || vi_id_equal(&at->host, &p->self))
             continue;
 
-        const struct policy_peer *q = policy_look_at(p, now, &at->host);
+        const struct place_host *q = policy_look_at(p, now, &at->host);
         if (!q)
             return NULL; /* a rank in another domain would stay apart */
 
@@ -84,9 +84,12 @@ void gather_consider(struct policy *p, vi_time now)
     p->gather_again = now + LOOK_EVERY * p->cfg.period;
 
     for (struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
-        const struct policy_peer *to = may_gain(p, now, g) ? meeting_place(p, now, g) : NULL;
+        const struct place_host *to = may_gain(p, now, g) ? meeting_place(p, now, g) : NULL;
+        if (!to)
+            continue;
 
-        if (to && !policy_ruled_out(p, g, &to->id) && !policy_would_return(p, now, g, &to->id) &&
+        const struct place_guest asks = policy_describe(p, g, &(struct policy_needs){0});
+        if (!place_permits(&asks, to).reason && !policy_would_return(p, now, g, &to->id) &&
             !gather_unfit(p, g, &to->id, &to->load)) {
             struct vi_id host = to->id;
 

@@ -4,7 +4,7 @@
 #include <math.h>
 
 #include "policy/host/job/capacity.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/visitors.h"
 
 #define BUSY    0.5
@@ -40,7 +40,7 @@ static struct elsewhere look_elsewhere(const struct policy *p, const struct gues
 {
     const struct vi_id *env = &g->in.env;
     struct elsewhere e = {.slowest = INFINITY};
-    struct policy_peer q;
+    struct place_host q;
 
     for (const struct policy_place *at = p->places; at < p->places + p->n_places; at++) {
         if (!p->cfg.peer || !vi_id_equal(&at->env, env) || vi_id_equal(&at->host, &p->self) ||

@@ -7,7 +7,7 @@
 #include "policy/host/job/capacity.h"
 #include "policy/host/job/compare.h"
 #include "policy/host/job/job.h"
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 #include "policy/host/payoff.h"
 
 #define PATIENCE   12 /* evaluations in which a guest has used all its vCPUs */
@@ -55,7 +55,7 @@ static unsigned slow_ranks(struct policy *p, vi_time now, const struct guest_sta
     for (const struct policy_place *at = p->places; at < p->places + p->n_places; at++) {
         if (!vi_id_equal(&at->env, &g->in.env))
             continue;
-        const struct policy_peer *q = policy_look_at(p, now, &at->host);
+        const struct place_host *q = policy_look_at(p, now, &at->host);
         n += !q || !is_faster(p, &q->load);
     }
     return n;
@@ -68,14 +68,15 @@ static double best_gain(struct policy *p, vi_time now, const struct guest_state 
     double most = 0, places = 0;
 
     policy_needs_of(g, &needs);
+    const struct place_guest asks = policy_describe(p, g, &needs);
     for (unsigned i = 0; i < p->n_peers; i++) {
-        struct policy_peer q = p->peers[i];
+        struct place_host q = p->peers[i];
         double with_it = gain(p, g, &q.id, &q.load);
         double idle_pct = served_limit_pct(served_cores_of(&q.load).own_pct) - q.load.demand_pct;
 
         q.age = 0; /* the choice asks for a new summary if it needs one */
         if (with_it <= 0 || (g->in.has_standby && !policy_swaps(g, &q.id)) ||
-            policy_peer_unfit(p, now, g, &q, &needs))
+            policy_peer_unfit(p, now, g, &q, &asks))
             continue;
         places += fmax(1, floor(fmin(idle_pct / needs.pct,
                                      (double)q.load.free_kb / fmax(1, (double)needs.kb))));

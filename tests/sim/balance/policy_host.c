@@ -30,7 +30,7 @@ void ph_init(struct policy_host *h)
 }
 
 /* From the n-th evaluation on, if not all are wanted. */
-static unsigned peers_of(void *arg, vi_time now, struct policy_peer *out, unsigned most)
+static unsigned peers_of(void *arg, vi_time now, struct place_host *out, unsigned most)
 {
     struct policy_host *h = arg;
     unsigned n = h->n_peers < most ? h->n_peers : most;
@@ -41,7 +41,7 @@ static unsigned peers_of(void *arg, vi_time now, struct policy_peer *out, unsign
     return n;
 }
 
-static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct policy_peer *out)
+static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct place_host *out)
 {
     const struct policy_host *h = arg;
     (void)now;
@@ -96,7 +96,7 @@ void ph_nearly_full(struct policy_host *h)
 unsigned ph_peer(struct policy_host *h, uint64_t free_mib, double demand_pct)
 {
     unsigned n = h->n_peers++;
-    struct policy_peer *q = &h->peer[n];
+    struct place_host *q = &h->peer[n];
     q->id = ph_id('p', n);
     q->age = VI_SEC;
     q->load.capacity_pct = 400;

@@ -30,7 +30,7 @@ struct policy_host {
     uint64_t used_kb[PH_GUESTS];
     bool silent[PH_GUESTS]; /* its report stands still */
     struct policy_env env[PH_ENVS];
-    struct policy_peer peer[PH_PEERS];
+    struct place_host peer[PH_PEERS];
     unsigned n_peers, looks, looked; /* how often others were asked for, and how many at most */
     bool obeys;                      /* weights and balloons are set as asked, at once */
     void (*twist)(struct policy_host *h); /* last change of a snapshot, or NULL */

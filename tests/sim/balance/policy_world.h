@@ -17,7 +17,7 @@
 #include <stdint.h>
 
 #include "peer/base/clock.h"
-#include "policy/host/rules.h"
+#include "policy/place/rules.h"
 #include "tests/sim/engine/words.h"
 
 #define PW_NAME      24

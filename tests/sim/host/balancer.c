@@ -26,7 +26,7 @@ static uint64_t mix(uint64_t x)
 }
 
 bool balancer_summary(const struct balancers *all, unsigned reader, unsigned of,
-                      struct policy_peer *out)
+                      struct place_host *out)
 {
     const struct balancer *h = &all->host[of];
 
@@ -47,7 +47,7 @@ bool balancer_summary(const struct balancers *all, unsigned reader, unsigned of,
     return false;
 }
 
-static unsigned peers_of(void *arg, vi_time now, struct policy_peer *out, unsigned most)
+static unsigned peers_of(void *arg, vi_time now, struct place_host *out, unsigned most)
 {
     struct balancer *h = arg;
     unsigned n = 0, reader = balancer_number(&h->id), hosts = h->all->n_hosts,

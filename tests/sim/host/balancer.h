@@ -69,7 +69,7 @@ struct policy_guest *balancers_add_guest(struct balancers *all, const char *kind
 
 /* A host's summary, as the reader has it. False: it has none. */
 bool balancer_summary(const struct balancers *all, unsigned reader, unsigned of,
-                      struct policy_peer *out);
+                      struct place_host *out);
 /* Completes the snapshot, steps the host's core, and carries out its effects. */
 void balancer_evaluate(struct balancers *all, unsigned host, const struct policy_snapshot *s);
 void balancer_answer_probes(struct balancers *all, unsigned host);

@@ -70,19 +70,6 @@ static const char *guests_broken(const struct provision *m, bool *any)
 
 /* ---- jobs ---- */
 
-/* If `planned` were wrong, a host would be asked for room that it doesn't have. */
-static bool planned_otherwise(const struct provision_job *j)
-{
-    for (unsigned i = 0; i < j->n_hosts; i++) {
-        unsigned n = 0;
-        for (unsigned k = 0; k < j->n; k++)
-            n += j->item[k].placed && vi_id_equal(&j->item[k].host, &j->host[i].h.id);
-        if (j->phase == JOB_PLACING && n != j->host[i].planned)
-            return true;
-    }
-    return false;
-}
-
 static bool made_nowhere(const struct provision_job *j)
 {
     bool works = j->phase == JOB_MAKING || j->phase == JOB_RUNNING || j->phase == JOB_SETTING;
@@ -123,8 +110,6 @@ static const char *job_broken(const struct provision *m, const struct provision_
         return "a job waits for its turn, and keeps others from the lock";
     if (made_nowhere(j))
         return "a guest is to be made or set, and it has no host";
-    if (planned_otherwise(j))
-        return "a host's planned guests are not those that are placed there";
     if (asks_too_many(j))
         return "a job asks more hosts at once than it may";
     for (const struct provision_job *o = m->jobs; works(j) && o != j; o = o->next)

@@ -118,7 +118,7 @@ bool vn_policy_pump(struct vn_host *h); /* did it do anything? */
 int vn_policy_probed(struct vn_host *h, const struct vi_id *from, const uint8_t *body, size_t len,
                      uint8_t *out);
 void vn_policy_domain_load(struct vn_host *h, struct federation_summary *out);
-bool vn_policy_next_peer(void *host, vi_time now, size_t *pos, struct policy_peer *out);
+bool vn_policy_next_peer(void *host, vi_time now, size_t *pos, struct place_host *out);
 /* As `h` knows it. False: it doesn't. */
 bool vn_policy_load_of(struct vn_host *h, const struct vi_id *host, struct policy_load *out);
 

@@ -1,5 +1,6 @@
-/* Where simulated peers make a new environment's guests. policy/place.h decides, as for `violin env
- * create`, from the summaries and views that one host has. Making them takes no time. */
+/* Where simulated peers make a new environment's guests. policy/place/domain.h decides, as for
+ * `violin env create`, from the summaries and views that one host has. Making them takes no time.
+ */
 #include <stdlib.h>
 
 #include "tests/sim/peers/violin_internal.h"
@@ -19,8 +20,9 @@ static struct place_host *hosts_of(struct violin *v, unsigned domain)
 
     for (unsigned k = 0; k < d->hosts; k++)
         if (vn_policy_load_of(asked_in(v, domain), &v->site.directory.of[d->first + k].id, &load)) {
-            hosts[k] = place_host_of(&load);
-            hosts[k].free_kb = pw_free_kb(v->pw, d->first + k); /* it refuses what doesn't fit */
+            hosts[k] = (struct place_host){v->site.directory.of[d->first + k].id, .load = load};
+            hosts[k].load.free_kb =
+                pw_free_kb(v->pw, d->first + k); /* it refuses what doesn't fit */
         }
     return hosts;
 }
@@ -89,15 +91,12 @@ static bool place_in(struct violin *v, const struct pw_env *e, const struct plac
     unsigned n = 0;
 
     for (; n < e->guests; n++) {
-        struct place_host *best = NULL;
-
-        for (struct place_host *h = hosts; h < hosts + d->hosts; h++)
-            if (h->free_kb >= (h->planned + 1) * g->kb && !(e->each_host && h->planned) &&
-                (!best || place_is_better(g, h, best)))
-                best = h;
+        struct place_host *best = place_choose(g, hosts, d->hosts, place_by_pace).host;
         if (!best)
             break;
+
         best->planned++;
+        best->load.free_kb = e->each_host ? 0 : best->load.free_kb;
         host[n] = d->first + (unsigned)(best - hosts);
     }
     free(hosts);
@@ -125,7 +124,7 @@ bool vn_place(void *arg, unsigned env, unsigned host[PW_GUESTS])
 {
     struct violin *v = arg;
     const struct pw_env *e = &v->pw->s->env[env];
-    const struct place_guest g = {e->kb, e->vcpus};
+    const struct place_guest g = {.kb = e->kb, .vcpus = e->vcpus, .crowds = true};
     if (vn_takes_turns(v, env))
         return place_in_turn(v, env, host);
 

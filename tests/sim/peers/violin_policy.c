@@ -48,7 +48,7 @@ static void one_guest(struct vn_host *h, struct policy_guest *p, const struct gu
 }
 
 static bool one_peer(const struct vn_host *h, const struct gossip_summary *s,
-                     struct policy_peer *out)
+                     struct place_host *out)
 {
     out->id = s->id;
     out->age = s->age;
@@ -56,7 +56,7 @@ static bool one_peer(const struct vn_host *h, const struct gossip_summary *s,
            !policy_summary_decode(&out->load, s->bytes, s->len);
 }
 
-static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct policy_peer *out)
+static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct place_host *out)
 {
     const struct vn_host *h = arg;
     struct gossip_summary s;
@@ -66,14 +66,14 @@ static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct polic
 
 bool vn_policy_load_of(struct vn_host *h, const struct vi_id *host, struct policy_load *out)
 {
-    struct policy_peer other = {.load = *policy_own_load(h->policy)};
+    struct place_host other = {.load = *policy_own_load(h->policy)};
     bool is_known = vi_id_equal(host, &h->sim->who->id) || peer_of(h, vn_now(h), host, &other);
 
     *out = other.load;
     return is_known;
 }
 
-bool vn_policy_next_peer(void *host, vi_time now, size_t *pos, struct policy_peer *out)
+bool vn_policy_next_peer(void *host, vi_time now, size_t *pos, struct place_host *out)
 {
     const struct vn_host *h = host;
     struct gossip_summary s;
@@ -83,7 +83,7 @@ bool vn_policy_next_peer(void *host, vi_time now, size_t *pos, struct policy_pee
     return false;
 }
 
-static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsigned most)
+static unsigned peers_of(void *arg, vi_time now, struct place_host *peers, unsigned most)
 {
     struct vn_host *h = arg;
     struct gossip_round r;

@@ -54,7 +54,7 @@ static unsigned guests(void *arg, const struct turn_guest **out)
     return n;
 }
 
-static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+static bool next_peer(void *arg, vi_time now, size_t *pos, struct place_host *out)
 {
     return vn_policy_next_peer(vn_of(arg), now, pos, out);
 }

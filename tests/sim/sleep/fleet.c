@@ -17,7 +17,7 @@ static bool seems_alive(const struct fleet_host *h)
     return h->power == FLEET_ON || h->silent;
 }
 
-static bool next_load(void *arg, size_t *pos, struct policy_peer *out)
+static bool next_load(void *arg, size_t *pos, struct place_host *out)
 {
     const struct fleet_host *reader = arg;
     const struct fleet *d = reader->fleet;

@@ -209,7 +209,7 @@ static void count(struct nights *n)
 
 static bool load(void *arg, unsigned reader, unsigned of, struct policy_load *out)
 {
-    struct policy_peer peer;
+    struct place_host peer;
     bool has = balancer_summary(arg, reader, of, &peer);
 
     if (has)

@@ -34,12 +34,12 @@ static unsigned host(uint64_t free_mib, double pct)
 {
     struct plan_host *h = &p.host[p.n_hosts];
     memset(h, 0, sizeof *h);
-    h->id.b[0] = (uint8_t)(p.n_hosts + 1);
+    h->is.id.b[0] = (uint8_t)(p.n_hosts + 1);
     h->known = true;
-    h->capacity_pct = 200;
-    h->pct = pct;
-    h->total_kb = 4096 * MIB;
-    h->free_kb = (int64_t)(free_mib * MIB);
+    h->is.load.capacity_pct = 200;
+    h->is.load.demand_pct = pct;
+    h->is.load.total_kb = 4096 * MIB;
+    h->is.load.free_kb = free_mib * MIB;
     return p.n_hosts++;
 }
 
@@ -52,7 +52,7 @@ static unsigned guest(unsigned on, uint64_t mib, double pct)
     g->kb = g->size_kb = mib * MIB;
     g->pct = g->was_pct = pct;
     g->movable = g->running = true;
-    p.host[on].guests++;
+    p.host[on].is.load.guests++;
     return p.n_guests++;
 }
 
@@ -61,7 +61,7 @@ static void consistent(void)
 {
     int64_t kb[PLAN_HOSTS];
     for (unsigned i = 0; i < p.n_hosts; i++)
-        kb[i] = p.host[i].free_kb;
+        kb[i] = (int64_t)p.host[i].is.load.free_kb;
     for (unsigned i = 0; i < p.n_moves; i++) {
         const struct plan_move *m = &p.move[i];
         const struct plan_guest *g = &p.guest[m->guest];
@@ -123,13 +123,13 @@ static void test_who_takes_nobody(void **unused)
     snprintf(p.guest[stays].why, sizeof p.guest[stays].why, "pinned");
     p.host[a].without = true;
     p.host[b].known = false;
-    p.host[c].draining = true;
+    p.host[c].is.load.draining = true;
     policy_plan(settings, &p);
     assert_int_equal(p.n_moves, 0);
     assert_true(p.guest[g].stuck && p.guest[stays].stuck);
     assert_string_equal(p.guest[stays].why, "pinned");
     assert_non_null(strstr(p.guest[g].why, "no other host has room"));
-    p.host[c].draining = false;
+    p.host[c].is.load.draining = false;
     policy_plan(settings, &p);
     assert_int_equal(p.n_moves, 1);
     assert_false(p.guest[g].stuck);
@@ -229,7 +229,7 @@ static void test_bounds(void **unused)
 {
     (void)unused;
     for (unsigned i = 0; i < PLAN_HOSTS; i++)
-        p.host[host(i ? 4096 : 0, 0)].total_kb = 1 << 30;
+        p.host[host(i ? 4096 : 0, 0)].is.load.total_kb = 1 << 30;
     for (unsigned i = 0; i < PLAN_GUESTS; i++)
         p.guest[guest(0, 1, 0)].uuid.b[1] = (uint8_t)(i >> 8);
     p.host[0].without = true;
@@ -255,7 +255,7 @@ static void test_rules(void **unused)
     policy_rule_tag(&p.guest[web1].uuid, rules[0].guest[0]);
     policy_rule_tag(&p.guest[web2].uuid, rules[0].guest[1]);
     policy_rule_tag(&p.guest[head].uuid, rules[1].guest[0]);
-    rules[1].host = p.host[a].id;
+    rules[1].host = p.host[a].is.id;
     ev.snapshot = (struct policy_snapshot){.cpus = 4,
                                            .total_kb = 4096 * MIB,
                                            .free_kb = 1000 * MIB,
@@ -289,7 +289,7 @@ static void test_room_is_made_by_rules(void **unused)
     policy_rule_tag(&p.guest[x].uuid, rule[0].guest[0]);
     policy_rule_tag(&p.guest[y].uuid, rule[0].guest[1]);
     policy_rule_tag(&p.guest[big].uuid, rule[1].guest[0]);
-    rule[1].host = p.host[b].id;
+    rule[1].host = p.host[b].is.id;
     rules.n = 0;
     policy_plan(settings, &p);
     assert_int_equal(p.n_moves, 2);
@@ -306,9 +306,9 @@ static void test_room_is_made_by_rules(void **unused)
     assert_int_equal(p.n_moves, 2);
     assert_int_equal(p.move[0].guest, y);
     assert_int_equal(p.move[1].to, c);
-    p.host[c].free_kb =
-        100 * (int64_t)MIB; /* no room can be made there; b would have it, and may not */
-    p.host[b].free_kb = 2000 * (int64_t)MIB;
+    p.host[c].is.load.free_kb =
+        100 * MIB; /* no room can be made there; b would have it, and may not */
+    p.host[b].is.load.free_kb = 2000 * MIB;
     for (unsigned i = 0; i < 3; i++)
         p.guest[i].host = i;
     p.guest[y].movable = false;
@@ -323,7 +323,7 @@ struct draining {
     struct policy *core;
     unsigned n_guests, n_peers, n_moves;
     struct policy_guest guest[16];
-    struct policy_peer peer[8];
+    struct place_host peer[8];
     struct {
         unsigned guest, peer;
     } move[16];
@@ -338,7 +338,7 @@ static unsigned peer_at(const struct draining *d, const struct vi_id *id)
     return 0;
 }
 
-static unsigned others(void *arg, vi_time now, struct policy_peer *out, unsigned most)
+static unsigned others(void *arg, vi_time now, struct place_host *out, unsigned most)
 {
     const struct draining *d = arg;
     (void)now;
@@ -363,7 +363,7 @@ static unsigned evaluate(struct draining *d, vi_time now)
     policy_step(d->core, now, &ev);
     while ((fx = policy_effect(d->core)))
         if (fx->kind == POLICY_FX_MOVE) {
-            struct policy_peer *to = &d->peer[peer_at(d, &fx->peer)];
+            struct place_host *to = &d->peer[peer_at(d, &fx->peer)];
             d->move[d->n_moves].guest = fx->guest.b[0];
             d->move[d->n_moves++].peer = (unsigned)(to - d->peer);
             to->load.free_kb -= fx->needs.kb;
@@ -397,11 +397,11 @@ static void compare(uint64_t seed)
     d.n_peers = 1 + vi_rng_below(&r, 6);
     for (unsigned i = 0; i < d.n_peers; i++) {
         unsigned h = host(vi_rng_below(&r, 3000), vi_rng_below(&r, 150));
-        d.peer[i].id = p.host[h].id;
+        d.peer[i].id = p.host[h].is.id;
         d.peer[i].load = (struct policy_load){.capacity_pct = 200,
-                                              .demand_pct = p.host[h].pct,
-                                              .total_kb = p.host[h].total_kb,
-                                              .free_kb = (uint64_t)p.host[h].free_kb};
+                                              .demand_pct = p.host[h].is.load.demand_pct,
+                                              .total_kb = p.host[h].is.load.total_kb,
+                                              .free_kb = (uint64_t)p.host[h].is.load.free_kb};
     }
     d.n_guests = 1 + vi_rng_below(&r, 12);
     for (unsigned i = 0; i < d.n_guests; i++) {
@@ -446,14 +446,24 @@ static void test_plan_is_what_drain_does(void **unused)
 }
 
 /* Nobody is planned to go where it can't run, also not to make room; the reason is told. */
+static unsigned not_on_second_host(struct policy_plan *plan, unsigned g,
+                                   const struct place_exclusion **out)
+{
+    static struct place_exclusion x = {.reason = PLACE_XEN, .text = "Xen there is 4.17"};
+
+    x.host = plan->host[1].is.id;
+    *out = &x;
+    return g == 0;
+}
+
 static void test_unsuited(void **unused)
 {
     unsigned a = host(1000, 60), b = host(4000, 0), c = host(400, 0), g, other;
     (void)unused;
     g = guest(a, 500, 20);
     other = guest(a, 300, 20);
-    p.guest[g].unsuited = 1U << b;
-    snprintf(p.guest[g].unsuited_why, sizeof p.guest[g].unsuited_why, "Xen there is 4.17");
+    assert_true(g == 0 && b == 1);
+    p.exclusions = not_on_second_host;
     p.host[a].without = true;
     policy_plan(settings, &p);
     assert_int_equal(p.n_moves, 1);
@@ -462,7 +472,7 @@ static void test_unsuited(void **unused)
     assert_true(p.guest[g].stuck);
     assert_string_equal(p.guest[g].why, "Xen there is 4.17");
     p.guest[g].host = p.guest[other].host = a;
-    p.host[c].free_kb = 900 * MIB;
+    p.host[c].is.load.free_kb = 900 * MIB;
     policy_plan(settings, &p);
     assert_int_equal(p.n_moves, 2);
     assert_int_equal(p.move[0].to, c);

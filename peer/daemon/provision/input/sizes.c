@@ -13,19 +13,21 @@
 void provision_check_size(struct daemon *d, const struct provision_size *s, bool certain,
                           struct objections *f)
 {
-    struct provision_host hosts[PROVISION_HOSTS];
+    struct place_host hosts[PROVISION_HOSTS];
     const struct hv_host *here = host_machine(d);
     unsigned long long kb = here->total_kb - (here->no_dom0_mem ? 0 : here->dom0_kb);
     double cpus = here->cpus, node_cores = 0;
 
-    for (unsigned i = provision_candidates(d, &(struct place_guest){s->kb, s->vcpus}, hosts);
+    for (unsigned i =
+             provision_candidates(d, &(struct place_guest){.kb = s->kb, .vcpus = s->vcpus}, hosts);
          i--;) {
-        if (hosts[i].is.total_kb > kb && !vi_id_equal(&hosts[i].id, &d->me.id))
-            kb = hosts[i].is.total_kb;
-        if (hosts[i].is.capacity_pct / 100 > cpus)
-            cpus = hosts[i].is.capacity_pct / 100;
-        node_cores = fmax(node_cores, hosts[i].is.node_cores ? hosts[i].is.node_cores
-                                                             : hosts[i].is.capacity_pct / 100 + 1);
+        if (hosts[i].load.total_kb > kb && !vi_id_equal(&hosts[i].id, &d->me.id))
+            kb = hosts[i].load.total_kb;
+        if (hosts[i].load.capacity_pct / 100 > cpus)
+            cpus = hosts[i].load.capacity_pct / 100;
+        node_cores =
+            fmax(node_cores, hosts[i].load.node_cores ? hosts[i].load.node_cores
+                                                      : hosts[i].load.capacity_pct / 100 + 1);
     }
 
     if (kb && s->kb > kb)

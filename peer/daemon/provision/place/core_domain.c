@@ -77,13 +77,13 @@ _Static_assert(PROVISION_HOSTS <= PLACE_HOSTS, "a site has all hosts of a job");
 
 static struct place_guest node_of(const struct provision_job *j)
 {
-    return (struct place_guest){j->spec.kb, j->spec.vcpus};
+    return (struct place_guest){.kb = j->spec.kb, .vcpus = j->spec.vcpus, .crowds = true};
 }
 
 static void take_hosts(const struct provision_job *j, struct place_site *site)
 {
     for (site->n = 0; site->n < j->n_hosts; site->n++)
-        site->host[site->n] = j->host[site->n].h.is;
+        site->host[site->n] = j->host[site->n].h;
 }
 
 /* A home that has the memory for the nodes, but not for the head beside them, can't take them. */

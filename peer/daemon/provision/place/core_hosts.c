@@ -1,11 +1,12 @@
-/* Chooses a host for each guest of a job, as its turn says, or else as policy/place.h ranks them.
- * Only memory and rules keep a guest from a host. Pure; see core.h. */
+/* Chooses a host for each guest of a job, as its turn says, or else as the matcher
+ * (policy/place/) ranks them. Busy CPUs keep no guest from a host. Pure; see core.h. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/amount.h"
+#include "peer/base/assert.h"
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
 
@@ -17,216 +18,196 @@ static struct provision_job_host *host_of(struct provision_job *j, const struct 
     return NULL;
 }
 
-static struct place_guest guest_of(const struct provision_job *j)
+/* ---- the guests ---- */
+
+static const struct vi_id *uuid_of_node(const struct provision_job *j, unsigned number)
 {
-    return (struct place_guest){j->spec.kb, j->spec.vcpus};
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++)
+        if (t->number == number)
+            return &t->uuid;
+    return number <= PROVISION_GUESTS && j->census.taken[number] ? &j->census.by[number].uuid
+                                                                 : NULL;
 }
 
-static uint64_t left_kb(const struct provision_job *j, const struct provision_job_host *h)
+/* A rule of the file has no number yet. */
+static struct policy_rule rule_of_file(const struct provision_job *j,
+                                       const struct provision_rule *r)
 {
-    return vi_excess(h->h.is.free_kb, h->planned * j->spec.kb);
+    struct policy_rule rule = {.env = j->env, .kind = r->kind, .host = r->host};
+
+    for (unsigned i = 0; i < r->n; i++)
+        if (uuid_of_node(j, r->number[i]))
+            policy_rule_tag(uuid_of_node(j, r->number[i]), rule.guest[rule.n++]);
+    return rule;
 }
 
-/* A head computes little. If it counted as a node, two nodes might share a host instead. */
-static struct place_host with_planned(const struct provision_job *j,
-                                      const struct provision_job_host *h)
+static struct policy_place place_of(const struct provision_job *j, const struct vi_id *guest,
+                                    const struct vi_id *host)
 {
-    const struct provision_item *first = &j->item[0];
-    struct place_host is = h->h.is;
+    struct policy_place p = {.env = j->env, .guest = *guest, .host = *host};
 
-    is.planned = h->planned;
-    if (first->head && first->placed && vi_id_equal(&first->host, &h->h.id)) {
-        is.planned--;
-        is.free_kb = vi_excess(is.free_kb, j->spec.kb);
-        is.claimed_pct += PROVISION_PCT_VCPU * j->spec.vcpus;
+    policy_rule_tag(guest, p.tag);
+    return p;
+}
+
+/* Returns the rules of the environment and of the file. They look at the guests that exist, and at
+ * this job's that have a host or are pinned to one. */
+static struct policy_rules rules_of(const struct provision *m, const struct provision_job *j)
+{
+    static struct policy_rule rule[POLICY_RULES + PROVISION_RULES];
+    static struct policy_place at[POLICY_PLACES + 2 * (PROVISION_GUESTS + 1)];
+    const struct policy_rules *known =
+        m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
+    struct policy_rules all = {.rule = rule, .place = at};
+
+    VI_ASSERT(!known || (known->n <= POLICY_RULES && known->n_places <= POLICY_PLACES));
+    for (unsigned i = 0; known && i < known->n; i++)
+        rule[all.n++] = known->rule[i];
+    for (unsigned i = 0; i < j->spec.n_rules; i++)
+        rule[all.n++] = rule_of_file(j, &j->spec.rule[i]);
+    if (!all.n)
+        return all;
+
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        struct policy_place p = place_of(j, &t->uuid, &t->host);
+        const struct policy_rule *pin =
+            t->placed ? NULL : policy_rule_pins(&all, &j->env, p.tag, NULL);
+
+        p.host = pin ? pin->host : p.host;
+        if (pin || t->placed)
+            at[all.n_places++] = p;
     }
-    return is;
+    for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
+        if (j->census.taken[i]) /* a host without guests of the environment knows no places */
+            at[all.n_places++] = place_of(j, &j->census.by[i].uuid, &j->census.by[i].host);
+    for (unsigned i = 0; known && i < known->n_places; i++)
+        at[all.n_places++] = known->place[i];
+    return all;
 }
 
-static bool is_better(const struct provision_job *j, const struct provision_job_host *h,
-                      const struct provision_job_host *than)
+/* A stopped node has its own size, and new guests that of their order. */
+static struct place_guest size_of(const struct provision_job *j, const struct provision_item *t)
 {
-    struct place_host a = with_planned(j, h), b = with_planned(j, than);
-    struct place_guest g = guest_of(j);
-
-    if (h->h.receives != than->h.receives)
-        return than->h.receives;
-    return place_is_better(&g, &a, &b);
+    if (j->kind == PROVISION_START)
+        return (struct place_guest){.kb = (uint64_t)t->mib * 1024, .vcpus = t->vcpus};
+    return (struct place_guest){.kb = j->spec.kb, .vcpus = j->spec.vcpus};
 }
 
-/* Does the job's turn keep CPUs there for one more node? A head leaves the nodes their memory. */
+struct place_guest provision_asks(const struct provision *m, const struct provision_job *j,
+                                  const struct provision_item *t)
+{
+    struct place_guest g = size_of(j, t);
+
+    g.crowds = true;
+    g.receiver = provision_terms_of(m, j).receiver;
+    g.env = j->env;
+    g.rules = rules_of(m, j);
+    policy_rule_tag(&t->uuid, g.tag);
+    return g;
+}
+
+/* ---- the hosts ---- */
+
+static bool is_on(const struct provision_item *t, const struct place_host *h)
+{
+    return t->placed && vi_id_equal(&t->host, &h->id);
+}
+
+/* Returns the host with the job's guests that it is to get, as guest `g` finds it. A head computes
+ * little. If it counted as a node, two nodes might share a host instead. */
+static struct place_host with_planned(const struct provision_job *j, const struct place_guest *g,
+                                      struct place_host h)
+{
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        if (!is_on(t, &h))
+            continue;
+
+        const struct place_guest size = size_of(j, t);
+        if (!t->head && size.kb == g->kb && size.vcpus == g->vcpus) {
+            h.planned++;
+        } else {
+            h.load.free_kb = vi_excess(h.load.free_kb, size.kb);
+            h.load.dormant_pct += (t->head ? PROVISION_PCT_VCPU : 100) * size.vcpus;
+        }
+    }
+    return h;
+}
+
+/* Returns whether the job's turn keeps CPUs there for one more node. A head leaves the nodes their
+ * memory. Without a turn, every host suits. */
 static bool suits_turn(const struct provision_job *j, const struct provision_item *t,
-                       const struct provision_job_host *h)
+                       const struct place_host *h)
 {
     const struct turn_place *p = provision_turn_place(j);
     if (!p)
-        return false;
-
-    uint64_t seats = vi_excess(turn_place_nodes_on(p, &h->h.id), with_planned(j, h).planned);
-    return t->head ? left_kb(j, h) >= (seats + 1) * j->spec.kb : seats > 0;
-}
-
-static bool is_preferred(const struct provision_job *j, const struct provision_item *t,
-                         const struct provision_job_host *h, const struct provision_job_host *to)
-{
-    bool suits = suits_turn(j, t, h);
-
-    return suits == suits_turn(j, t, to) ? is_better(j, h, to) : suits;
-}
-
-/* Returns the rule that keeps the guest from that host, or NULL. Rules look at the places of this
- * job's guests first, and then at those of guests that exist. */
-static const struct policy_rule *ruled_out(const struct provision *m, const struct provision_job *j,
-                                           const struct provision_item *t, const struct vi_id *host)
-{
-    static struct policy_place at[POLICY_PLACES + PROVISION_GUESTS + 1];
-    const struct policy_rules *r =
-        m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
-    struct policy_rules v;
-    uint8_t tag[POLICY_RULE_TAG];
-    if (!r || r->n == 0)
-        return NULL;
-    v = (struct policy_rules){.rule = r->rule, .n = r->n, .place = at};
-    for (unsigned i = 0; i < j->n; i++)
-        if (j->item[i].placed && &j->item[i] != t) {
-            struct policy_place *p = &at[v.n_places++];
-            *p = (struct policy_place){
-                .env = j->env, .guest = j->item[i].uuid, .host = j->item[i].host};
-            policy_rule_tag(&p->guest, p->tag);
-        }
-    for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
-        if (j->census.taken[i]) { /* a host without guests of it knows no places */
-            struct policy_place *p = &at[v.n_places++];
-            *p = (struct policy_place){
-                .env = j->env, .guest = j->census.by[i].uuid, .host = j->census.by[i].host};
-            policy_rule_tag(&p->guest, p->tag);
-        }
-    for (unsigned i = 0; i < r->n_places && i < POLICY_PLACES; i++)
-        at[v.n_places++] = r->place[i];
-    policy_rule_tag(&t->uuid, tag);
-    return policy_rule_against(&v, &j->env, tag, host);
-}
-
-static bool names(const struct provision_rule *r, unsigned number)
-{
-    return memchr(r->number, (int)number, r->n);
-}
-
-/* Where that node is, or will be. NULL: that is open. */
-static const struct vi_id *host_of_node(const struct provision_job *j, unsigned number)
-{
-    for (const struct provision_item *t = j->item; t < j->item + j->n; t++)
-        if (t->number == number && t->placed)
-            return &t->host;
-    if (j->census.taken[number])
-        return &j->census.by[number].host;
-
-    for (const struct provision_rule *r = j->spec.rule; r < j->spec.rule + j->spec.n_rules; r++)
-        if (r->kind == POLICY_RULE_PIN && names(r, number))
-            return &r->host;
-    return NULL;
-}
-
-static bool breaks(const struct provision_job *j, const struct provision_rule *r, unsigned number,
-                   const struct vi_id *host)
-{
-    bool wants_same = r->kind == POLICY_RULE_PIN || r->kind == POLICY_RULE_TOGETHER;
-    if (!names(r, number))
-        return false;
-    if (!vi_id_is_zero(&r->host) && vi_id_equal(&r->host, host) != wants_same)
         return true;
 
-    for (unsigned i = 0; i < r->n && r->kind != POLICY_RULE_PIN && r->kind != POLICY_RULE_NEVER;
-         i++) {
-        const struct vi_id *other = r->number[i] == number ? NULL : host_of_node(j, r->number[i]);
-        if (other && vi_id_equal(other, host) != wants_same)
-            return true;
+    uint64_t slots = turn_place_nodes_on(p, &h->id);
+    for (const struct provision_item *o = j->item; o < j->item + j->n; o++)
+        slots -= slots && !o->head && is_on(o, h);
+    return t->head ? h->load.free_kb >= (h->planned + slots + 1) * j->spec.kb : slots > 0;
+}
+
+/* Which hosts a guest tries. Each wish is given up in turn, from the first on. */
+enum wish { WITH_COMPANIONS, IN_TURN, ANYWHERE };
+
+static unsigned list_hosts(const struct provision_job *j, const struct provision_item *t,
+                           const struct place_guest *g, enum wish wish, struct place_host *out)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < j->n_hosts; i++) {
+        const struct place_host h = with_planned(j, g, j->host[i].h);
+
+        if (!j->host[i].refused && !(t->refused >> i & 1) &&
+            (wish > IN_TURN || suits_turn(j, t, &h)) &&
+            (wish > WITH_COMPANIONS || policy_rule_companions(&g->rules, &g->env, g->tag, &h.id)))
+            out[n++] = h;
     }
-    return false;
-}
-
-/* Returns the kind of the spec's rule that the guest would break there, or 0. `together` is only
- * returned if it is the only one. */
-static unsigned kind_broken(const struct provision_job *j, const struct provision_item *t,
-                            const struct vi_id *host)
-{
-    unsigned kind = 0;
-
-    for (const struct provision_rule *r = j->spec.rule; r < j->spec.rule + j->spec.n_rules; r++)
-        if ((!kind || kind == POLICY_RULE_TOGETHER) && breaks(j, r, t->number, host))
-            kind = r->kind;
-    return kind;
-}
-
-unsigned provision_widest_spread(const struct provision *m, const struct provision_job *j,
-                                 const struct provision_item *t)
-{
-    const struct policy_rules *rules =
-        m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
-    uint8_t tag[POLICY_RULE_TAG];
-
-    policy_rule_tag(&t->uuid, tag);
-    unsigned n = rules ? policy_rule_widest_spread(rules, &j->env, tag) : 0;
-    for (const struct provision_rule *r = j->spec.rule; r < j->spec.rule + j->spec.n_rules; r++)
-        if (r->kind == POLICY_RULE_SPREAD && names(r, t->number) && r->n > n)
-            n = r->n;
     return n;
 }
 
 /* A stopped node keeps its host unless it gains clearly, since its disks would be copied. */
 static bool is_to_stay(const struct provision_job *j, const struct provision_item *t,
-                       const struct provision_job_host *own, const struct provision_job_host *best)
+                       const struct place_guest *g, const struct provision_job_host *own,
+                       const struct place_host *best)
 {
-    const struct place_guest g = guest_of(j);
-    struct place_site site = {1, {with_planned(j, own)}};
-    struct place_home here = place_at_home(&g, 1, &site);
+    const struct place_host here = with_planned(j, g, own->h);
 
-    site.host[0] = with_planned(j, best);
+    if (own->refused || t->refused >> (own - j->host) & 1 || !place_fits(g, &here))
+        return false;
     if (provision_turn_place(j))
-        return suits_turn(j, t, own);
-    return j->start.is_needy || !place_is_worth_leaving(&g, 1, here, &site);
+        return suits_turn(j, t, &here);
+    return j->start.is_needy || !place_is_worth_leaving(g, &here, best);
 }
 
 /* Chooses a host for the guest. If there is none, returns NULL, and in `rule` the rule that keeps
- * it from a host with room, or "". */
+ * the guest from a host with room, or "". */
 static struct provision_job_host *choose(const struct provision *m, struct provision_job *j,
-                                         const struct provision_item *t,
-                                         char rule[POLICY_RULE_TEXT])
+                                         const struct provision_item *t, char rule[PLACE_TEXT])
 {
-    struct provision_job_host *best = NULL, *own = NULL;
-    bool best_parts = false;
-    rule[0] = '\0';
-    for (unsigned i = 0; i < j->n_hosts; i++) {
-        struct provision_job_host *h = &j->host[i];
-        const struct policy_rule *against;
-        if (h->refused || t->refused >> i & 1 || left_kb(j, h) < j->spec.kb)
-            continue;
-        against = ruled_out(m, j, t, &h->h.id);
-        if (against) {
-            policy_rule_text(against, rule);
-            continue;
-        }
+    static struct place_host hosts[PROVISION_HOSTS];
+    const struct place_guest g = provision_asks(m, j, t);
+    struct provision_job_host *own = host_of(j, &t->from);
+    struct place_choice c = {0};
 
-        own = vi_id_equal(&h->h.id, &t->from) ? h : own;
-        unsigned broken = kind_broken(j, t, &h->h.id);
-        bool parts = broken == POLICY_RULE_TOGETHER;
-        if (broken && !parts) {
-            snprintf(rule, POLICY_RULE_TEXT, "the file's rule `%s`", policy_rule_kind_text(broken));
-        } else if (!best || (parts == best_parts ? is_preferred(j, t, h, best) : best_parts)) {
-            best = h;
-            best_parts = parts;
-        }
-    }
-    return own && is_to_stay(j, t, own, best) ? own : best;
+    for (enum wish wish = WITH_COMPANIONS; !c.host && wish <= ANYWHERE; wish++)
+        c = place_choose(&g, hosts, list_hosts(j, t, &g, wish, hosts), place_by_pace);
+
+    rule[0] = '\0';
+    if (c.host)
+        return own && is_to_stay(j, t, &g, own, c.host) ? own : host_of(j, &c.host->id);
+    if (c.obstacle.rule)
+        (void)place_text(c.obstacle, rule);
+    return NULL;
 }
 
-/* False for NULL. */
+/* Assigns the guest to the host. Returns false if `h` is NULL. */
 static bool place(struct provision_item *t, struct provision_job_host *h)
 {
     if (!h)
         return false;
 
-    h->planned++;
     t->host = h->h.id;
     t->placed = true;
     t->since = 0;
@@ -236,7 +217,7 @@ static bool place(struct provision_item *t, struct provision_job_host *h)
 /* They come first, or others would take their CPUs. So does one whose host hasn't told its load. */
 static void place_those_that_stay(const struct provision *m, struct provision_job *j)
 {
-    char rule[POLICY_RULE_TEXT], domain[PROVISION_DOMAIN];
+    char rule[PLACE_TEXT], domain[PROVISION_DOMAIN];
 
     for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
         struct provision_job_host *own = host_of(j, &t->from);
@@ -258,7 +239,6 @@ void provision_place_refused(struct provision_job *j, struct provision_item *t, 
     t->placed = false;
     if (!h)
         return;
-    h->planned -= h->planned > 0;
     t->refused |= UINT64_C(1) << (h - j->host);
     if (!t->head)
         h->refused = true;
@@ -276,12 +256,17 @@ static const char *last_said(const struct provision_job *j, const struct provisi
 }
 
 /* No host has told of enough memory, so none was asked for a lease. */
-static void no_room(const struct provision_job *j, char *why, size_t cap)
+static void no_room(const struct provision_job *j, const struct provision_item *t, char *why,
+                    size_t cap)
 {
+    const struct place_guest g = size_of(j, t);
     uint64_t most_kb = 0;
 
-    for (unsigned i = 0; i < j->n_hosts; i++)
-        most_kb = vi_greater(most_kb, left_kb(j, &j->host[i]));
+    for (unsigned i = 0; i < j->n_hosts; i++) {
+        const struct place_host h = with_planned(j, &g, j->host[i].h);
+
+        most_kb = vi_greater(most_kb, vi_excess(h.load.free_kb, h.planned * g.kb));
+    }
     if (j->n_hosts == 0)
         snprintf(
             why, cap,
@@ -290,7 +275,7 @@ static void no_room(const struct provision_job *j, char *why, size_t cap)
         snprintf(why, cap,
                  "no host has room for it: it needs %llu MiB, the most that one has left is %llu "
                  "MiB; see `violin members`",
-                 (unsigned long long)(j->spec.kb / 1024), (unsigned long long)(most_kb / 1024));
+                 (unsigned long long)(g.kb / 1024), (unsigned long long)(most_kb / 1024));
 }
 
 static int has_no_host(const struct provision_job *j, const struct provision_item *t,
@@ -305,7 +290,7 @@ static int has_no_host(const struct provision_job *j, const struct provision_ite
     if (rule[0])
         snprintf(why, sizeof why, "%s keeps it from the hosts where there is room", rule);
     else if (!last_said(j, t)[0])
-        no_room(j, why, sizeof why);
+        no_room(j, t, why, sizeof why);
     else
         snprintf(why, sizeof why, "%s%.100s",
                  t->fixed ? "the host that you chose doesn't take it: "
@@ -332,7 +317,7 @@ static bool awaits_newcomers(const struct provision *m, vi_time now, const struc
 static int look_at_hosts(struct provision *m, struct provision_job *j, const char *domain,
                          char why[PROVISION_WHY])
 {
-    static struct provision_host h[PROVISION_HOSTS];
+    static struct place_host h[PROVISION_HOSTS];
     struct turn_place present = {0};
 
     for (unsigned i = 0; j->kind == PROVISION_START && i < j->n; i++)
@@ -348,18 +333,13 @@ static int look_at_hosts(struct provision *m, struct provision_job *j, const cha
     j->n_hosts = (unsigned)n;
     for (unsigned i = 0; i < j->n_hosts; i++)
         j->host[i] = (struct provision_job_host){.h = h[i]};
-    for (unsigned i = 0; i < j->n; i++) {
-        struct provision_job_host *at = j->item[i].placed ? host_of(j, &j->item[i].host) : NULL;
-        if (at)
-            at->planned++;
-    }
     return 0;
 }
 
 static int place_guest(struct provision *m, struct provision_job *j, struct provision_item *t,
                        char why[PROVISION_WHY])
 {
-    char rule[POLICY_RULE_TEXT] = "";
+    char rule[PLACE_TEXT] = "";
     bool is_bound = t->fixed || (t->head && j->away.stage == AWAY_FOUND);
 
     if (!t->placed && (is_bound || !place(t, choose(m, j, t, rule))))
@@ -378,11 +358,9 @@ static bool has_placed_nodes(const struct provision_job *j)
 /* The nodes are alike unless a rule names them, so they can exchange their hosts. */
 static void number_in_blocks(const struct provision *m, struct provision_job *j)
 {
-    const struct policy_rules *r =
-        m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
     unsigned n = provision_count_nodes(j), host[PROVISION_GUESTS];
     struct provision_item *node = j->item + j->n - n;
-    if ((r && r->n) || j->spec.n_rules)
+    if (rules_of(m, j).n)
         return;
 
     for (unsigned i = 0; i < n; i++)
@@ -392,7 +370,20 @@ static void number_in_blocks(const struct provision *m, struct provision_job *j)
         node[i].host = j->host[host[i]].h.id;
 }
 
-/* Nodes that must be apart go before the others, which might take the last room of a host. */
+/* Returns whether a rule may keep the guest from a host, so that it has less choice than others. */
+static bool is_ruled(const struct provision *m, const struct provision_job *j,
+                     const struct provision_item *t)
+{
+    const struct place_guest g = provision_asks(m, j, t);
+    bool is = policy_rule_spreads(&g.rules, &g.env, g.tag);
+
+    for (unsigned i = 0; !is && g.rules.n && i < j->n_hosts; i++)
+        is = place_permits(&g, &j->host[i].h).reason;
+    return is;
+}
+
+/* Nodes with rules go first, and then the largest, since the others might take the last room of a
+ * host. */
 static int place_all(struct provision *m, struct provision_job *j, char why[PROVISION_WHY])
 {
     bool is_first_try = j->kind == PROVISION_MAKE && !has_placed_nodes(j);
@@ -401,7 +392,10 @@ static int place_all(struct provision *m, struct provision_job *j, char why[PROV
     if (j->kind == PROVISION_START)
         place_those_that_stay(m, j);
     for (struct provision_item *t = j->item; !err && t < j->item + j->n; t++)
-        if (t->head || provision_widest_spread(m, j, t))
+        if (t->head || (!t->placed && is_ruled(m, j, t)))
+            err = place_guest(m, j, t, why);
+    for (struct provision_item *t = j->item; !err && t < j->item + j->n; t++)
+        if (size_of(j, t).kb == j->spec.kb)
             err = place_guest(m, j, t, why);
     for (struct provision_item *t = j->item; !err && t < j->item + j->n; t++)
         err = place_guest(m, j, t, why);

@@ -21,7 +21,7 @@ static bool is_off(const struct provision_item *t)
     return !t->done && t->state != GUEST_RUNNING && t->state != GUEST_STARTING;
 }
 
-static bool is_off_node(const struct provision_item *t)
+bool provision_is_off_node(const struct provision_item *t)
 {
     return !t->head && is_off(t);
 }
@@ -145,7 +145,7 @@ struct turn_request provision_start_request(const struct provision *m,
     r.stays = j->start.stays || !terms.may_send || !terms.is_automatic || (rules && rules->n);
     EACH_ITEM(j, t)
     {
-        if (!is_off_node(t) || r.nodes == TURN_NODES)
+        if (!provision_is_off_node(t) || r.nodes == TURN_NODES)
             continue;
         r.nodes++;
         r.vcpus = (unsigned)vi_lesser(vi_greater(r.vcpus, t->vcpus), TURN_VCPUS);
@@ -176,7 +176,7 @@ static bool is_to_be_placed(const struct provision *m, const struct provision_jo
     bool is_bound = j->start.stays || (j->turn.has_come && j->turn.request.stays);
     bool may_need = provision_has_list(&j->nodes) && !provision_is_abroad(m, &t->host);
 
-    return is_off_node(t) && t->may_leave && !is_bound && terms->may_send &&
+    return provision_is_off_node(t) && t->may_leave && !is_bound && terms->may_send &&
            (terms->is_automatic || may_need);
 }
 
@@ -192,7 +192,7 @@ static bool keep_nodes_to_place(const struct provision *m, struct provision_job 
     {
         bool is_placed = is_to_be_placed(m, j, &terms, t);
 
-        if (is_off_node(t) && (!is_placed || was_sent_there(m, &terms, &t->host))) {
+        if (provision_is_off_node(t) && (!is_placed || was_sent_there(m, &terms, &t->host))) {
             j->census.taken[t->number] = true;
             j->census.by[t->number].uuid = t->uuid;
             j->census.by[t->number].host = t->host;
@@ -218,8 +218,8 @@ static void count_nodes(struct provision_job *j)
 
     s->nodes = s->vcpus = s->all_vcpus = 0;
     for (const struct provision_item *t = j->item; t < j->item + j->n; t++) {
-        s->nodes += is_off_node(t);
-        s->vcpus += is_off_node(t) ? t->vcpus : 0;
+        s->nodes += provision_is_off_node(t);
+        s->vcpus += provision_is_off_node(t) ? t->vcpus : 0;
         s->all_vcpus += t->head || t->done ? 0 : t->vcpus;
     }
 }

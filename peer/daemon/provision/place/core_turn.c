@@ -13,12 +13,18 @@
 #include "peer/base/amount.h"
 #include "peer/base/err.h"
 
-#define WISH_EVERY  (200 * VI_MSEC)
-#define COUNT_EVERY (2 * VI_SEC)
-#define NEVER_MOST  (30 * VI_SEC) /* later, the hosts that it would fit may only be away */
-#define ANSWER_DUE  (5 * VI_SEC)  /* until then, a missing answer is worth no word */
+#define WISH_EVERY     (200 * VI_MSEC)
+#define DESCRIBE_EVERY (5 * VI_SEC) /* since rules and hosts may change */
+#define COUNT_EVERY    (2 * VI_SEC)
+#define NEVER_MOST     (30 * VI_SEC) /* later, the hosts that it would fit may only be away */
+#define ANSWER_DUE     (5 * VI_SEC)  /* until then, a missing answer is worth no word */
 
-_Static_assert(PROVISION_GUESTS <= TURN_NODES, "a place has all nodes");
+/* Of a wish's datagram, for the hosts of stopped nodes and for the request. */
+#define WISH_BYTES 840
+#define HOST_BYTES 12
+
+_Static_assert(PROVISION_GUESTS <= TURN_NODES && TURN_NODES <= PLACE_GUESTS,
+               "a place has all nodes");
 
 /* ---- who waits ---- */
 
@@ -28,8 +34,12 @@ static bool describe_making(const struct provision *m, const struct provision_jo
 {
     *r = (struct turn_request){TURN_WISH_MAKE, .nodes = provision_count_nodes(j),
                                .vcpus = j->spec.vcpus, .kb = j->spec.kb};
-    for (const struct provision_item *t = j->item + j->n - r->nodes; t < j->item + j->n; t++)
-        r->apart = (unsigned)vi_greater(r->apart, provision_widest_spread(m, j, t));
+    for (const struct provision_item *t = j->item + j->n - r->nodes; t < j->item + j->n; t++) {
+        const struct place_guest g = provision_asks(m, j, t);
+
+        r->apart =
+            (unsigned)vi_greater(r->apart, policy_rule_widest_spread(&g.rules, &g.env, g.tag));
+    }
 
     for (unsigned i = 1; i <= PROVISION_GUESTS; i++)
         if (j->census.taken[i])
@@ -55,7 +65,7 @@ static void begin_waiting(struct provision *m, vi_time now, struct provision_job
         t->since = now;
         t->since_wall = m->cfg.hooks.wall(m->cfg.hooks.arg);
     }
-    t->again = j->since = now;
+    t->again = t->describe_at = j->since = now;
     j->phase = JOB_WAITING;
     j->err = 0;
     j->why[0] = '\0';
@@ -92,11 +102,44 @@ bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_jo
 
 /* ---- the wish ---- */
 
+/* Nodes that start where they are need nothing but CPUs and memory there. */
+static void describe_needs(const struct provision *m, struct provision_job *j)
+{
+    struct turn_request *r = &j->turn.request;
+    size_t bytes =
+        vi_greater(PLACE_REQUEST_LEAST, vi_excess(WISH_BYTES, HOST_BYTES * (size_t)r->at.n));
+    struct place_guest nodes[PLACE_GUESTS];
+    unsigned n = 0;
+
+    for (const struct provision_item *t = j->item; t < j->item + j->n && n < r->nodes; t++) {
+        if (j->kind == PROVISION_START ? !provision_is_off_node(t) || !t->mib : t->head)
+            continue;
+
+        struct place_guest *g = &nodes[n++];
+        *g = provision_asks(m, j, t);
+        g->rules.n = r->stays ? 0 : g->rules.n;
+        g->disk_kb = r->stays ? 0 : (uint64_t)t->disk_mib * 1024;
+        for (unsigned i = 0; j->kind == PROVISION_MAKE && i < j->spec.n_disks; i++)
+            g->disk_kb += j->spec.sectors[i] / 2;
+    }
+
+    if (n < r->nodes) /* a restart has left a START only the largest size */
+        r->needs.n_groups = 0;
+    else if (m->cfg.hooks.request && !r->stays)
+        m->cfg.hooks.request(m->cfg.hooks.arg, &j->env, nodes, n, bytes, &r->needs);
+    else
+        place_request_of(&r->needs, nodes, n, NULL, 0, bytes);
+}
+
 /* A MAKE waits a second time only after another domain has let it down. */
 static void wish(struct provision *m, vi_time now, struct provision_job *j)
 {
     struct provision_turn *t = &j->turn;
 
+    if (now >= t->describe_at) {
+        t->describe_at = now + DESCRIBE_EVERY;
+        describe_needs(m, j);
+    }
     memcpy(&t->request.attempt, j->id.b, sizeof t->request.attempt);
     t->request.attempt += t->tries;
     t->request.was_refused = j->kind == PROVISION_MAKE ? t->tries > 1 : j->away.retries;

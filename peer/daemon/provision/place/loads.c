@@ -75,33 +75,22 @@ int provision_load_answer(struct daemon *d, const struct vi_id *from, uint8_t *o
 
 /* ---- by their summaries ---- */
 
-/* A host whose disk or uplink is saturated counts as busy, so it is chosen late. */
-static struct provision_host of_load(const struct vi_id *id, const struct policy_load *l)
+static bool goes_before(const struct place_guest *g, const struct place_host *a,
+                        const struct place_host *b)
 {
-    struct provision_host h = {.id = *id, .is = place_host_of(l), .cpu = l->cpu};
+    bool is_better = place_is_better(g, a, b, place_by_pace);
 
-    if (l->draining)
-        h.is = (struct place_host){0};
-    if (policy_saturated(l))
-        h.is.claimed_pct += h.is.capacity_pct;
-    return h;
-}
-
-static bool goes_before(const struct place_guest *g, const struct provision_host *a,
-                        const struct provision_host *b)
-{
-    bool both_fit = a->is.free_kb >= g->kb && b->is.free_kb >= g->kb;
-
-    if (both_fit && place_is_better(g, &a->is, &b->is) != place_is_better(g, &b->is, &a->is))
-        return place_is_better(g, &a->is, &b->is);
-    if (a->is.free_kb != b->is.free_kb)
-        return a->is.free_kb > b->is.free_kb;
+    if (a->load.free_kb >= g->kb && b->load.free_kb >= g->kb &&
+        is_better != place_is_better(g, b, a, place_by_pace))
+        return is_better;
+    if (a->load.free_kb != b->load.free_kb)
+        return a->load.free_kb > b->load.free_kb;
     return vi_id_compare(&a->id, &b->id) < 0;
 }
 
 /* Returns the list's new length. Speeds that are nearly equal make no order for qsort(). */
-static unsigned insert(const struct place_guest *g, struct provision_host list[PROVISION_HOSTS],
-                       unsigned n, struct provision_host h)
+static unsigned insert(const struct place_guest *g, struct place_host list[PROVISION_HOSTS],
+                       unsigned n, struct place_host h)
 {
     unsigned at = n;
 
@@ -114,7 +103,7 @@ static unsigned insert(const struct place_guest *g, struct provision_host list[P
 }
 
 unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
-                              struct provision_host out[PROVISION_HOSTS])
+                              struct place_host out[PROVISION_HOSTS])
 {
     struct policy_load l = own_load(d);
     struct gossip_summary s;
@@ -122,19 +111,19 @@ unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
     unsigned n = 0;
 
     if (l.total_kb && !host_draining(d))
-        n = insert(g, out, n, of_load(&d->me.id, &l));
+        n = insert(g, out, n, (struct place_host){d->me.id, .load = l});
 
     gossip_round_fresh(d->gossip, 0, POLICY_FRESH, &round);
     for (unsigned i = 0;
          i < POLICY_PEERS && gossip_summary_drawn(d->gossip, daemon_now(), &round, &s); i++)
         if (!vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) &&
             !l.draining && net_is_alive(d, &s.id))
-            n = insert(g, out, n, of_load(&s.id, &l));
+            n = insert(g, out, n, (struct place_host){s.id, .load = l});
     return n;
 }
 
 /* A full list loses the last host that isn't in the place. */
-static void add_host(struct provision_loads *l, const struct turn_place *p, struct provision_host h)
+static void add_host(struct provision_loads *l, const struct turn_place *p, struct place_host h)
 {
     unsigned at = l->n;
 
@@ -156,7 +145,8 @@ void provision_add_place(struct provision_loads *l, const struct turn_place *p)
 
     for (size_t pos = 0; gossip_member_next(l->d->gossip, &pos, &m);)
         if (turn_place_nodes_on(p, &m.id))
-            add_host(l, p, m.self ? of_load(&m.id, &own) : (struct provision_host){.id = m.id});
+            add_host(l, p,
+                     (struct place_host){m.id, .load = m.self ? own : (struct policy_load){0}});
 }
 
 /* A witness's summary is no load, and says all that there is to say. */
@@ -197,11 +187,11 @@ static int question(void *state, unsigned host, struct vi_id *to, uint8_t out[CA
 
 static bool answer(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
-    struct provision_host *h = &((struct provision_loads *)state)->host[host];
+    struct place_host *h = &((struct provision_loads *)state)->host[host];
     struct policy_load load;
 
     if (!err && !policy_summary_decode(&load, body, len))
-        *h = of_load(&h->id, &load);
+        h->load = load;
     return false;
 }
 

@@ -11,13 +11,13 @@ struct provision_loads {
     struct vi_id subject; /* the asker's */
     void (*done)(const struct provision_loads *l);
     unsigned n;
-    struct provision_host host[PROVISION_HOSTS];
+    struct place_host host[PROVISION_HOSTS];
 };
 
 /* Lists the living hosts of this domain that take guests, by their summaries. The best ones for
  * such a guest come first. */
 unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
-                              struct provision_host out[PROVISION_HOSTS]);
+                              struct place_host out[PROVISION_HOSTS]);
 /* Brings a copy of l up to date, and calls its `done`, but never before this has returned. A host
  * that is silent stays as it was. Returns 0 or VI_ENOMEM. */
 int provision_ask_loads(const struct provision_loads *l);

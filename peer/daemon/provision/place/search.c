@@ -98,8 +98,8 @@ static void on_loads(const struct provision_loads *l)
         return;
 
     s->loads.n = 0;
-    for (const struct provision_host *h = l->host; h < l->host + l->n; h++)
-        if (h->is.total_kb)
+    for (const struct place_host *h = l->host; h < l->host + l->n; h++)
+        if (h->load.total_kb && !h->load.draining)
             s->loads.host[s->loads.n++] = *h;
     s->stage =
         s->domain[0] && !federation_is_one_way(l->d, s->domain) ? SEARCH_JUDGES : SEARCH_OVER;
@@ -115,7 +115,7 @@ static void ask_loads(struct host_search *s)
 static void search_at_home(struct daemon *d, struct host_search *s,
                            const struct provision_search *q)
 {
-    const struct place_guest g = {q->spec->kb, q->spec->vcpus};
+    const struct place_guest g = {.kb = q->spec->kb, .vcpus = q->spec->vcpus};
 
     s->loads.n = provision_candidates(d, &g, s->loads.host);
     if (q->place)
@@ -234,7 +234,7 @@ static void list_known(struct daemon *d, struct host_search *s, const struct env
     s->loads.n = 0;
     for (unsigned pos = 0; s->loads.n < PROVISION_HOSTS && abroad_next(d, e, &pos, &h);)
         if (!h.absent && !h.given_up && !strcmp(h.domain, s->domain))
-            s->loads.host[s->loads.n++] = (struct provision_host){.id = h.id};
+            s->loads.host[s->loads.n++] = (struct place_host){.id = h.id};
 }
 
 /* A host may never follow the invitation, so the job goes on without it in the end. */
@@ -260,8 +260,8 @@ static void judge_hosts(struct daemon *d, struct host_search *s, const struct pr
     char why[PROVISION_WHY];
 
     for (unsigned i = 0; i < l->n;) {
-        struct provision_host *h = &l->host[i];
-        int err = places_way_back(d, envs_by_id(d, &q->env), &h->id, h->cpu, why, sizeof why);
+        struct place_host *h = &l->host[i];
+        int err = places_way_back(d, envs_by_id(d, &q->env), &h->id, h->load.cpu, why, sizeof why);
 
         if (err == VI_EAGAIN && daemon_now() - s->since <= JUDGING_MOST)
             return;
@@ -278,7 +278,7 @@ static void judge_hosts(struct daemon *d, struct host_search *s, const struct pr
 }
 
 int provision_search(void *daemon, const struct provision_search *q,
-                     struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
+                     struct place_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
 {
     struct host_search *s = search_of(daemon, q);
 

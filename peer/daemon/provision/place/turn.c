@@ -72,6 +72,8 @@ void provision_terms(void *daemon, const struct vi_id *env, struct provision_ter
     out->may_send = !net_check_change_right(d, why, sizeof why);
     out->is_automatic = !strcmp(d->cfg.mode, "auto") && !host_paused(d);
     out->grant_has_ended = grant_has_ended(&e->grant, vi_clock_wall());
+    /* No choice of guests names one that is still to be made. */
+    out->receiver = host_only_receiver(d, env, &(struct vi_id){0}, "");
     out->run_time_s = e->migration.run_time_s;
     out->most_vcpus = e->grant.max_running_vcpus;
     out->on_lan = env_is_lan(&e->def) || e->attached;

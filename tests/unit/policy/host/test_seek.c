@@ -3,9 +3,9 @@
 #include "tests/unit/unit.h"
 
 static struct policy_host h;
-static struct policy_peer *const roomy = &h.peer[PH_PEERS - 1];
+static struct place_host *const roomy = &h.peer[PH_PEERS - 1];
 
-static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+static bool next_peer(void *arg, vi_time now, size_t *pos, struct place_host *out)
 {
     (void)arg, (void)now;
     if (*pos == h.n_peers)
@@ -14,7 +14,7 @@ static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *o
     return true;
 }
 
-static unsigned first_peers(void *arg, vi_time now, struct policy_peer *out, unsigned most)
+static unsigned first_peers(void *arg, vi_time now, struct place_host *out, unsigned most)
 {
     for (size_t pos = 0; pos < most;)
         next_peer(arg, now, &pos, out++);

@@ -27,7 +27,7 @@ static double mib_s(const struct vi_id *to)
 
 static void the_slowest_part_sets_the_speed(void **unused)
 {
-    struct policy_peer *slow = &h.peer[ph_peer(&h, 0, 0)];
+    struct place_host *slow = &h.peer[ph_peer(&h, 0, 0)];
     (void)unused;
     ph_open(&h);
     assert_int_equal(mib_s(NULL), 50);

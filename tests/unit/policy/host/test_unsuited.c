@@ -6,13 +6,21 @@
 static const char no[] = "Xen there is 4.17";
 static unsigned guest, old, slow;
 
-static const char *unsuited(void *arg, const struct vi_id *g, const struct vi_id *host,
-                            bool *slow_clock)
+static unsigned exclusions(void *arg, const struct vi_id *g, const struct place_exclusion **out)
 {
-    (void)arg;
-    (void)g;
-    *slow_clock = vi_id_equal(host, &h.peer[slow].id);
-    return vi_id_equal(host, &h.peer[old].id) ? no : NULL;
+    static struct place_exclusion x = {.reason = PLACE_XEN};
+
+    (void)arg, (void)g;
+    x.host = h.peer[old].id;
+    strcpy(x.text, no);
+    *out = &x;
+    return 1;
+}
+
+static bool slows_clock(void *arg, const struct vi_id *g, const struct vi_id *host)
+{
+    (void)arg, (void)g;
+    return vi_id_equal(host, &h.peer[slow].id);
 }
 
 /* A full host with a guest that wants more, and two others. */
@@ -23,7 +31,8 @@ static int set_up(void **unused)
     guest = hungry_guest();
     old = ph_peer(&h, 12000, 0);
     slow = ph_peer(&h, 9000, 0);
-    h.cfg.unsuited = unsuited;
+    h.cfg.exclusions = exclusions;
+    h.cfg.slows_clock = slows_clock;
     return 0;
 }
 

@@ -70,9 +70,9 @@ static void test_here(void **unused)
     assert_string_equal(why[0], "passed-through");
 }
 
-static struct policy_peer peer_of(uint8_t id, double demand, uint64_t free_mib)
+static struct place_host peer_of(uint8_t id, double demand, uint64_t free_mib)
 {
-    struct policy_peer x = {.id = {{id}}};
+    struct place_host x = {.id = {{id}}};
     x.load = (struct policy_load){.capacity_pct = 400,
                                   .demand_pct = demand,
                                   .total_kb = 4096 * PH_MIB,
@@ -82,8 +82,8 @@ static struct policy_peer peer_of(uint8_t id, double demand, uint64_t free_mib)
 
 static void test_rank(void **unused)
 {
-    struct policy_peer peers[] = {peer_of(7, 100, 2000), peer_of(8, 10, 3000),
-                                  peer_of(9, 300, 2500), peer_of(10, 0, 10)};
+    struct place_host peers[] = {peer_of(7, 100, 2000), peer_of(8, 10, 3000), peer_of(9, 300, 2500),
+                                 peer_of(10, 0, 10)};
     struct policy_needs needs = {.kb = 512 * PH_MIB, .pct = 50};
     double u;
     unsigned of;

@@ -229,19 +229,25 @@ static void a_host_that_stays_up_comes_back_and_rests(void **state)
     assert_true(h->power == FLEET_ON && !h->closed && h->slept == 1);
 }
 
-static const char *unsuited(void *arg, const struct vi_id *guest, const struct vi_id *host,
-                            bool *slow)
+/* Only the hosts 1 and 7 have the guest's CPU. */
+static unsigned exclusions(void *arg, const struct vi_id *guest, const struct place_exclusion **out)
 {
+    static struct place_exclusion x[10];
+    unsigned n = 0;
+
     (void)arg, (void)guest;
-    *slow = false;
-    return d->host[host->b[VI_ID_SIZE - 1]].facts.cpu == 7 ? NULL : "it has another CPU";
+    for (unsigned i = 0; i < 10; i++)
+        if (d->host[i].facts.cpu != 7)
+            x[n++] = (struct place_exclusion){fleet_id(i), .reason = PLACE_FEATURES};
+    *out = x;
+    return n;
 }
 
 static void a_guest_gets_the_host_that_suits_it(void **state)
 {
     (void)state;
     d->host[9].facts.needed = true; /* it is the reserve */
-    d->cfg.unsuited = unsuited;
+    d->cfg.exclusions = exclusions;
     d->host[1].facts.cpu = d->host[7].facts.cpu = 7;
     assert_int_equal(on_after(40), 3);
     d->host[1].facts.guest.b[0] = 1;

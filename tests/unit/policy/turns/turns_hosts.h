@@ -249,7 +249,7 @@ static inline unsigned hook_guests(void *arg, const struct turn_guest **out)
     return n;
 }
 
-static inline bool hook_next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+static inline bool hook_next_peer(void *arg, vi_time now, size_t *pos, struct place_host *out)
 {
     const struct host *h = arg;
 
@@ -258,14 +258,14 @@ static inline bool hook_next_peer(void *arg, vi_time now, size_t *pos, struct po
         const struct host *other = &w.host[(*pos)++];
 
         if (other != h && other->domain == h->domain && takes_for_alive(h, other)) {
-            *out = (struct policy_peer){other->id, *policy_own_load(other->policy), VI_SEC};
+            *out = (struct place_host){other->id, *policy_own_load(other->policy), .age = VI_SEC};
             return true;
         }
     }
     if (*pos >= w.n_hosts + w.n_bystanders)
         return false;
 
-    *out = (struct policy_peer){.id = id_of('b', (*pos)++), .age = VI_SEC};
+    *out = (struct place_host){.id = id_of('b', (*pos)++), .age = VI_SEC};
     return true;
 }
 

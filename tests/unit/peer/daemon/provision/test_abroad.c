@@ -14,7 +14,7 @@ static struct away {
 } away;
 
 static int hosts_of_domain(void *arg, const struct provision_search *s,
-                           struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
+                           struct place_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
 {
     bool abroad = s->domain[0];
     int n = 0;
@@ -23,9 +23,11 @@ static int hosts_of_domain(void *arg, const struct provision_search *s,
     snprintf(why, PROVISION_WHY, "as the test says");
     for (const struct host *h = w.host; h < w.host + HOSTS; h++)
         if ((h->index >= AT_HOME) == abroad)
-            out[n++] = (struct provision_host){
-                .id = h->id,
-                .is = {1 << 20, free_kb(h), 400, .claimed_pct = away.claimed_pct[abroad]}};
+            out[n++] = (struct place_host){.id = h->id,
+                                           .load = {.total_kb = 1 << 20,
+                                                    .free_kb = free_kb(h),
+                                                    .capacity_pct = 400,
+                                                    .demand_pct = away.claimed_pct[abroad]}};
     return abroad && away.refuses ? VI_EREFUSED : n;
 }
 

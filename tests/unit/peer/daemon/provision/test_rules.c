@@ -40,13 +40,14 @@ static int forget(void *arg, enum provision_record kind, const struct vi_id *key
 }
 
 static int candidates(void *arg, const struct provision_search *s,
-                      struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
+                      struct place_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
 {
     (void)arg, (void)s, (void)why;
     for (unsigned i = 0; i < HOSTS; i++) { /* the first has by far the most room */
         uint64_t kb = i ? 256 * 1024 : 8 * 1024 * 1024;
-        out[i] = (struct provision_host){.id = t.host[i],
-                                         .is = {kb, kb, .capacity_pct = i ? 400 : 4000}};
+        out[i] = (struct place_host){
+            .id = t.host[i],
+            .load = {.total_kb = kb, .free_kb = kb, .capacity_pct = i ? 400 : 4000}};
     }
     return HOSTS;
 }

@@ -45,7 +45,7 @@ static vi_time wall(void *arg)
 }
 
 static int hosts_of_domain(void *arg, const struct provision_search *s,
-                           struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
+                           struct place_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
 {
     (void)candidates(arg, s, out, why);
     if (!s->domain[0])

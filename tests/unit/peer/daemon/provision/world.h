@@ -281,20 +281,20 @@ static int can_take(void *arg, uint64_t kb, uint64_t promised_kb, char *why, siz
 }
 
 static int candidates(void *arg, const struct provision_search *s,
-                      struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
+                      struct place_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
 {
     int n = 0;
     (void)arg, (void)s, (void)why;
-    for (const struct host *h = w.host; h < w.host + HOSTS; h++)
-        if (w.now >= h->load_at)
-            out[n++] = (struct provision_host){h->id, .is = {1 << 20, free_kb(h), 400}};
+    for (const struct host *h = w.host; h < w.host + HOSTS; h++) {
+        out[n] = (struct place_host){h->id, .load = {400, 0, 0, 1 << 20, .free_kb = free_kb(h)}};
+        n += w.now >= h->load_at;
+    }
     return n;
 }
 
 static bool newcomers(void *arg)
 {
-    struct provision_host known[PROVISION_HOSTS];
-    return candidates(arg, NULL, known, NULL) < HOSTS;
+    return candidates(arg, NULL, (struct place_host[PROVISION_HOSTS]){0}, NULL) < HOSTS;
 }
 
 static bool has_snapshots(void *arg, const struct vi_id *guest)

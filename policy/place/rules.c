@@ -1,5 +1,5 @@
 /* Decides by an environment's rules where its guests may be. See rules.h. */
-#include "policy/host/rules.h"
+#include "policy/place/rules.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -76,7 +76,7 @@ const struct policy_rule *policy_rule_pins(const struct policy_rules *r, const s
                                            const struct vi_id *host)
 {
     for (unsigned i = 0; i < r->n; i++)
-        if (r->rule[i].kind == POLICY_RULE_PIN && vi_id_equal(&r->rule[i].host, host) &&
+        if (r->rule[i].kind == POLICY_RULE_PIN && (!host || vi_id_equal(&r->rule[i].host, host)) &&
             concerns(&r->rule[i], env, tag))
             return &r->rule[i];
     return NULL;
@@ -151,6 +151,17 @@ unsigned policy_rule_widest_spread(const struct policy_rules *r, const struct vi
     return n;
 }
 
+uint8_t policy_rule_spreads(const struct policy_rules *r, const struct vi_id *env,
+                            const uint8_t tag[POLICY_RULE_TAG])
+{
+    unsigned bits = 0, seen = 0;
+
+    for (unsigned i = 0; i < r->n; i++)
+        if (r->rule[i].kind == POLICY_RULE_SPREAD && vi_id_equal(&r->rule[i].env, env))
+            bits |= (unsigned)policy_rule_names(&r->rule[i], tag) << seen++ % 8;
+    return (uint8_t)bits;
+}
+
 const struct policy_rule *policy_rule_apart(const struct policy_rules *r, const struct vi_id *env,
                                             const uint8_t a[POLICY_RULE_TAG],
                                             const uint8_t b[POLICY_RULE_TAG])
@@ -168,7 +179,11 @@ const char *policy_rule_text(const struct policy_rule *r, char out[POLICY_RULE_T
                                       [POLICY_RULE_TOGETHER] = "others of its guests are elsewhere",
                                       [POLICY_RULE_PIN] = "it is pinned to one host",
                                       [POLICY_RULE_NEVER] = "it may not be on that host"};
-    snprintf(out, POLICY_RULE_TEXT, "rule %u (%s: %s)", r->number, policy_rule_kind_text(r->kind),
-             (unsigned)r->kind < ARRAY_SIZE(why) && why[r->kind] ? why[r->kind] : "?");
+    if (!r->number)
+        snprintf(out, POLICY_RULE_TEXT, "the file's rule `%s`", policy_rule_kind_text(r->kind));
+    else
+        snprintf(out, POLICY_RULE_TEXT, "rule %u (%s: %s)", r->number,
+                 policy_rule_kind_text(r->kind),
+                 (unsigned)r->kind < ARRAY_SIZE(why) && why[r->kind] ? why[r->kind] : "?");
     return out;
 }

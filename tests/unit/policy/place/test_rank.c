@@ -1,10 +1,11 @@
 /* Where new guests are made. */
-#include "policy/place.h"
+#include "policy/place/blocks.h"
+#include "policy/place/domain.h"
 #include "tests/unit/unit.h"
 
 #define GIB ((uint64_t)1 << 20)
 
-static const struct place_guest node = {4 * GIB, 8};
+static const struct place_guest node = {4 * GIB, 8, .crowds = true};
 
 /* Hosts of 8 CPUs, of which the first `busy` are full. */
 static struct place_site site(unsigned hosts, unsigned busy, uint32_t speed)
@@ -12,8 +13,8 @@ static struct place_site site(unsigned hosts, unsigned busy, uint32_t speed)
     struct place_site s = {.n = hosts};
 
     for (unsigned i = 0; i < hosts; i++)
-        s.host[i] =
-            (struct place_host){64 * GIB, 32 * GIB, 790, i < busy ? 800 : 2, .speed = speed};
+        s.host[i] = (struct place_host){.load = {790, i < busy ? 800 : 2, .total_kb = 64 * GIB,
+                                                 .free_kb = 32 * GIB, .speed = speed}};
     return s;
 }
 
@@ -27,8 +28,8 @@ static void idle_cpus_count_before_free_memory(void **unused)
     struct place_site s = site(2, 1, 0);
     (void)unused;
 
-    s.host[1].free_kb = 5 * GIB;
-    assert_true(place_is_better(&node, &s.host[1], &s.host[0]));
+    s.host[1].load.free_kb = 5 * GIB;
+    assert_true(place_by_pace(&node, &s.host[1], &s.host[0]));
 }
 
 static void a_slow_host_comes_last_but_before_a_full_one(void **unused)
@@ -36,31 +37,31 @@ static void a_slow_host_comes_last_but_before_a_full_one(void **unused)
     struct place_site s = site(3, 1, 3000);
     (void)unused;
 
-    s.host[1].speed = 1800;
-    assert_true(place_is_better(&node, &s.host[2], &s.host[1]));
-    assert_true(place_is_better(&node, &s.host[1], &s.host[0]));
+    s.host[1].load.speed = 1800;
+    assert_true(place_by_pace(&node, &s.host[2], &s.host[1]));
+    assert_true(place_by_pace(&node, &s.host[1], &s.host[0]));
 }
 
 static void the_neighbours_loss_counts(void **unused)
 {
-    const struct place_guest small = {GIB, 2};
+    const struct place_guest small = {GIB, 2, .crowds = true};
     struct place_site s = site(2, 1, 3200);
     (void)unused;
 
-    s.host[1].speed = 2000;
-    assert_true(place_is_better(&small, &s.host[1], &s.host[0]));
+    s.host[1].load.speed = 2000;
+    assert_true(place_by_pace(&small, &s.host[1], &s.host[0]));
 }
 
 static struct place_host server(uint32_t cores, uint32_t speed, uint32_t node_cores,
                                 uint64_t node_kb)
 {
-    return place_host_of(&(struct policy_load){.total_kb = 256 * GIB,
-                                               .free_kb = 200 * GIB,
-                                               .capacity_pct = 200.0 * cores - 2,
-                                               .cores = cores,
-                                               .speed = speed,
-                                               .node_cores = node_cores,
-                                               .node_free_kb = node_kb});
+    return (struct place_host){.load = {.total_kb = 256 * GIB,
+                                        .free_kb = 200 * GIB,
+                                        .capacity_pct = 200.0 * cores - 2,
+                                        .cores = cores,
+                                        .speed = speed,
+                                        .node_cores = node_cores,
+                                        .node_free_kb = node_kb}};
 }
 
 static void cores_count_before_the_clock_rate(void **unused)
@@ -69,7 +70,7 @@ static void cores_count_before_the_clock_rate(void **unused)
     (void)unused;
 
     for (unsigned i = 0; i < 7; i++)
-        host[place_is_better(&node, &host[1], &host[0])].planned++;
+        host[place_by_pace(&node, &host[1], &host[0])].planned++;
     assert_int_equal(host[0].planned, 3);
 }
 
@@ -80,8 +81,8 @@ static void a_guest_goes_where_it_fits_one_node(void **unused)
     (void)unused;
 
     for (fits.planned = 0; fits.planned < 2; fits.planned++)
-        assert_true(place_is_better(&node, &fits, &narrow) && place_is_better(&node, &fits, &full));
-    assert_true(place_is_better(&node, &narrow, &fits)); /* it would share cores there */
+        assert_true(place_by_pace(&node, &fits, &narrow) && place_by_pace(&node, &fits, &full));
+    assert_true(place_by_pace(&node, &narrow, &fits)); /* it would share cores there */
 }
 
 static void nodes_leave_for_idle_cores(void **unused)
@@ -90,7 +91,7 @@ static void nodes_leave_for_idle_cores(void **unused)
     (void)unused;
 
     assert_false(leaves(1, home, away));
-    home.host[0].claimed_pct = 800;
+    home.host[0].load.demand_pct = 800;
     assert_true(leaves(1, home, away));
     assert_false(leaves(1, home, home));
 }
@@ -113,10 +114,10 @@ static void nodes_count_only_on_what_the_lender_leaves(void **unused)
     struct place_site home = site(1, 1, 0), away = site(1, 0, 0);
     (void)unused;
 
-    away.host[0].claimed_pct = 350;
+    away.host[0].load.demand_pct = 350;
     assert_false(leaves(1, home, away));
 
-    away.host[0].yielding_pct = 350;
+    away.host[0].load.yielding_pct = 350;
     assert_true(leaves(1, home, away));
 }
 
@@ -125,7 +126,7 @@ static void nodes_do_not_leave_for_their_homes_visitors(void **unused)
     struct place_site home = site(1, 1, 0);
     (void)unused;
 
-    home.host[0].yielding_pct = 776;
+    home.host[0].load.yielding_pct = 776;
     assert_false(leaves(1, home, site(1, 0, 0)));
 }
 

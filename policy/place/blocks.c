@@ -1,5 +1,5 @@
 /* See blocks.h. */
-#include "policy/host/job/blocks.h"
+#include "policy/place/blocks.h"
 
 #include <string.h>
 

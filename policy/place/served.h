@@ -3,8 +3,8 @@
  * A busy vCPU's pace is the product of three factors: the part of the time in which it has a CPU
  * (served_part), what it keeps of a core's work (served_sharing), and the speed of that core
  * (served_speed). Demand and capacity are in percent of a thread, as Xen counts them. */
-#ifndef POLICY_HOST_JOB_SERVED_H
-#define POLICY_HOST_JOB_SERVED_H
+#ifndef POLICY_PLACE_SERVED_H
+#define POLICY_PLACE_SERVED_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -6,14 +6,13 @@
  *   pin       this guest is only on that host
  *   never     this guest is never on that host
  *
- * Everything that chooses a host asks them: policy/host/move.c, drain.c and mend.c, the plan for an
- * environment's move, and the destination before it accepts a guest, because it knows its own
- * guests best.
+ * The filter (place.h) applies them for all who choose a host. A destination does so once more
+ * before it accepts a guest, because it knows its own guests best.
  *
  * Rules name guests by a tag: 8 bytes of a hash of the UUID. So a rule with 16 guests fits into a
  * record beside a certificate. */
-#ifndef POLICY_RULES_H
-#define POLICY_RULES_H
+#ifndef POLICY_PLACE_RULES_H
+#define POLICY_PLACE_RULES_H
 
 #include "peer/base/id.h"
 
@@ -31,7 +30,7 @@ const char *policy_rule_kind_text(enum policy_rule_kind k); /* "spread" … */
 
 struct policy_rule {
     struct vi_id env;
-    unsigned number; /* its number in the environment's list, from 1 */
+    unsigned number; /* its number in the environment's list, from 1; 0: it is only in a file yet */
     enum policy_rule_kind kind;
     struct vi_id host; /* for pin and never */
     unsigned n;
@@ -58,7 +57,7 @@ void policy_rule_tag(const struct vi_id *guest, uint8_t tag[POLICY_RULE_TAG]);
 const struct policy_rule *policy_rule_against(const struct policy_rules *r, const struct vi_id *env,
                                               const uint8_t tag[POLICY_RULE_TAG],
                                               const struct vi_id *host);
-/* Returns the rule that pins this guest to that host, or NULL. */
+/* Returns the rule that pins this guest to that host, or NULL. A `host` of NULL is any. */
 const struct policy_rule *policy_rule_pins(const struct policy_rules *r, const struct vi_id *env,
                                            const uint8_t tag[POLICY_RULE_TAG],
                                            const struct vi_id *host);
@@ -79,6 +78,9 @@ unsigned policy_rule_widest_spread(const struct policy_rules *r, const struct vi
  * isn't on a host. Returns out. */
 const char *policy_rule_text(const struct policy_rule *r, char out[POLICY_RULE_TEXT]);
 #define RULE_TEXT_OF(rule) policy_rule_text(rule, (char[POLICY_RULE_TEXT]){""})
+/* Returns a bit for each `spread` rule with this guest. Rules share bits if there are over 8. */
+uint8_t policy_rule_spreads(const struct policy_rules *r, const struct vi_id *env,
+                            const uint8_t tag[POLICY_RULE_TAG]);
 /* Returns a rule that keeps these two guests apart, or NULL. For plans that place several guests at
  * once. */
 const struct policy_rule *policy_rule_apart(const struct policy_rules *r, const struct vi_id *env,

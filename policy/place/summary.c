@@ -9,8 +9,8 @@
 #include "peer/base/amount.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
-#include "policy/host/host.h"
-#include "policy/host/job/served.h"
+#include "policy/place/host.h"
+#include "policy/place/served.h"
 
 enum { OBSERVES = 1, DRAINING = 2, LASTING = 4, PACKS = 8, SPREAD_SHIFT = 4 };
 /* The field `more`. */
@@ -19,11 +19,13 @@ enum { SPEED_SHIFT = 16, DORMANT_SHIFT = 24, BYTE_MOST = 255 };
 /* Its upper half, which a reader can do without. */
 enum { DETAILS_SHIFT = 32, YIELD_SHIFT = 8, YIELD_MASK = 127, NODE_SHIFT = 15, NODE_MASK = 511 };
 enum { NODE_FREE_SHIFT = 24 }; /* in 255ths of the memory */
-enum { HAS_POOL = 1 };         /* in the field `storage` */
-#define CPU_SPEED_LEAST 32.0   /* MHz, on a logarithmic scale */
-#define CPU_SPEED_STEPS 24     /* for a factor of two */
-#define DORMANT_PARTS   64     /* of the capacity */
-#define YIELDING_PARTS  127    /* of the demand; so many take one byte */
+/* The field `storage`. */
+enum { HAS_POOL = 1, HAS_FAILED = 2, DISK_SHIFT = 2, POOL_CPUS_SHIFT = 10, POOL_CPUS_MASK = 4095 };
+#define DISK_STEPS      8    /* for a factor of two */
+#define CPU_SPEED_LEAST 32.0 /* MHz, on a logarithmic scale */
+#define CPU_SPEED_STEPS 24   /* for a factor of two */
+#define DORMANT_PARTS   64   /* of the capacity */
+#define YIELDING_PARTS  127  /* of the demand; so many take one byte */
 #define SPREAD_PARTS    40
 #define MOST_MIB        ((uint64_t)1 << 30) /* one pebibyte */
 #define MOST_PCT        ((uint64_t)100 * 65536)
@@ -127,6 +129,28 @@ static void unpack_details(struct policy_load *l, uint32_t all)
     l->node_free_kb = (all >> NODE_FREE_SHIFT) * l->total_kb / BYTE_MOST;
 }
 
+/* Free disk space has a logarithmic scale. It is rounded up, so that it keeps no guest from a host
+ * that has the space. 0: not known, or beyond the scale. */
+static uint64_t pack_storage(const struct policy_load *l)
+{
+    double steps = 1 + ceil(DISK_STEPS * log2(fmax(1, (double)l->disk_free_kb / 1024)));
+    uint64_t disk = l->disk_known && steps <= BYTE_MOST ? (uint64_t)steps : 0;
+
+    return (l->has_pool ? HAS_POOL : 0U) | (l->has_failed ? HAS_FAILED : 0U) | disk << DISK_SHIFT |
+           vi_lesser(l->pool_cpus, POOL_CPUS_MASK) << POOL_CPUS_SHIFT;
+}
+
+static void unpack_storage(struct policy_load *l, uint64_t all)
+{
+    double steps = (double)(all >> DISK_SHIFT & BYTE_MOST);
+
+    l->has_pool = all & HAS_POOL;
+    l->has_failed = all & HAS_FAILED;
+    l->disk_known = steps > 0;
+    l->disk_free_kb = l->disk_known ? (uint64_t)ceil(1024 * exp2((steps - 1) / DISK_STEPS)) : 0;
+    l->pool_cpus = all >> POOL_CPUS_SHIFT & POOL_CPUS_MASK;
+}
+
 int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
 {
     struct summary s = {.l = *l, .flags = flags_of(l), .io = l->io.known ? pack_io(&l->io) : 0};
@@ -136,7 +160,7 @@ int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
              (uint64_t)pack_details(l) << DETAILS_SHIFT;
     if (l->demand_pct > 0)
         s.yielding = (uint64_t)lround(fmin(1, l->yielding_pct / l->demand_pct) * YIELDING_PARTS);
-    s.storage = l->has_pool ? HAS_POOL : 0;
+    s.storage = pack_storage(l);
     s.l.io.known |= s.yielding || s.storage; /* devices seem idle until the second evaluation */
     s.has_more = s.l.io.known || s.more;
     s.has_cpu = s.has_tsc = s.has_more || l->cpu;
@@ -146,6 +170,9 @@ int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
     /* Only the largest hosts lack the room for the details. */
     int n = encode_as(summary, &s, out, cap);
     s.more &= UINT32_MAX;
+    if (n < 0 && cap >= POLICY_SUMMARY)
+        n = encode_as(summary, &s, out, cap);
+    s.storage &= HAS_POOL | HAS_FAILED;
     return n < 0 && cap >= POLICY_SUMMARY ? encode_as(summary, &s, out, cap) : n;
 }
 
@@ -164,7 +191,7 @@ int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len
     l->dormant_pct =
         (double)(s.more >> DORMANT_SHIFT & BYTE_MOST) * l->capacity_pct / DORMANT_PARTS;
     l->yielding_pct = fmin(1, (double)s.yielding / YIELDING_PARTS) * l->demand_pct;
-    l->has_pool = s.storage & HAS_POOL;
+    unpack_storage(l, s.storage);
     l->observes = s.flags & OBSERVES;
     l->draining = s.flags & DRAINING;
     l->packs = s.flags & PACKS;

@@ -1,9 +1,9 @@
 /* See served.h. */
-#include "policy/host/job/served.h"
+#include "policy/place/served.h"
 
 #include <math.h>
 
-#include "policy/host/host.h"
+#include "policy/place/host.h"
 
 /* Speeds that differ by less than this factor count as equal, since a clock rate is a rough guide.
  */

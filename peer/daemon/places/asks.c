@@ -1,0 +1,155 @@
+/* Describes guests for the matcher, and remembers the hosts that have refused them. */
+#include "peer/daemon/places/internal.h"
+
+#include <stdlib.h>
+
+#include "peer/base/assert.h"
+#include "peer/base/log.h"
+#include "peer/base/text.h"
+#include "peer/daemon/places/peers.h"
+
+#define REFUSED_FOR (10 * VI_MIN) /* a host may be upgraded, or get storage, meanwhile */
+
+static struct exclusions list;
+
+/* ---- refusals ---- */
+
+/* Returns the entry about this pair, or else the one that ends first. */
+static struct refusal *entry_for(struct places *p, const struct vi_id *of, const struct vi_id *host)
+{
+    struct refusal *oldest = p->refusals;
+
+    for (struct refusal *r = p->refusals; r < p->refusals + p->n_refusals; r++) {
+        if (vi_id_equal(&r->of, of) && vi_id_equal(&r->is.host, host))
+            return r;
+        oldest = r->until < oldest->until ? r : oldest;
+    }
+
+    if (oldest->until > daemon_now() && p->n_refusals == PLACES_REFUSALS)
+        vi_log(VI_LOG_WARN, "policy",
+               "hosts have refused guests over %d times lately, so the first is tried again",
+               PLACES_REFUSALS);
+    else if (oldest->until > daemon_now() || !p->n_refusals)
+        return &p->refusals[p->n_refusals++];
+    return oldest;
+}
+
+void places_exclude(struct daemon *d, const struct vi_id *guest_or_env, const struct vi_id *host,
+                    enum place_reason reason, const char *text)
+{
+    VI_ASSERT(place_is_lasting(reason));
+    struct refusal *r = entry_for(d->places, guest_or_env, host);
+
+    *r = (struct refusal){*guest_or_env, daemon_now() + REFUSED_FOR, {*host, .reason = reason}};
+    (void)vi_text_add(r->is.text, sizeof r->is.text, "%s", text);
+}
+
+void places_forget_exclusions(struct daemon *d)
+{
+    d->places->n_refusals = 0;
+}
+
+static void list_refusals(const struct places *p, const struct vi_id *of)
+{
+    for (const struct refusal *r = p->refusals; r < p->refusals + p->n_refusals; r++)
+        if (vi_id_equal(&r->of, of) && daemon_now() < r->until)
+            list.of[list.n++] = r->is;
+}
+
+/* ---- one guest ---- */
+
+unsigned places_exclusions(void *daemon, const struct vi_id *guest,
+                           const struct place_exclusion **out)
+{
+    struct daemon *d = daemon;
+    const struct hv_guest *g = host_guest(d, guest);
+
+    list.n = 0;
+    list_refusals(d->places, guest);
+    if (g)
+        places_exclude_cpus(d, g, &list);
+    *out = list.of;
+    return list.n;
+}
+
+unsigned places_exclusions_of_new(struct daemon *d, const struct place_host *from, bool is_levelled,
+                                  const struct place_exclusion **out)
+{
+    list.n = 0;
+    places_exclude_cpus_of_new(d, from->load.cpu, is_levelled, &list);
+    *out = list.of;
+    return list.n;
+}
+
+static struct place_guest with_rules(struct daemon *d, const struct vi_id *env,
+                                     const struct vi_id *guest)
+{
+    const struct policy_rules *rules = places_rules_of(d, env);
+    struct place_guest asks = {.env = *env, .rules = rules ? *rules : (struct policy_rules){0}};
+
+    policy_rule_tag(guest, asks.tag);
+    return asks;
+}
+
+struct place_guest places_asks(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
+                               const char *name)
+{
+    struct place_guest asks = with_rules(d, env, guest);
+
+    list.n = 0;
+    list_refusals(d->places, guest);
+    asks.exclusion = list.of;
+    asks.n_exclusions = list.n;
+    asks.receiver = host_only_receiver(d, env, guest, name);
+    return asks;
+}
+
+/* ---- an environment's nodes ---- */
+
+/* Gives all nodes the exclusions in `list`, and those of their environment. */
+static void request_of(struct daemon *d, const struct vi_id *env, struct place_guest *nodes,
+                       unsigned n, size_t bytes, struct place_request *out)
+{
+    bool is_unconstrained = true;
+
+    list_refusals(d->places, env);
+    for (unsigned i = 0; i < n; i++) {
+        nodes[i].exclusion = list.of;
+        nodes[i].n_exclusions = list.n;
+        is_unconstrained &= !list.n && !nodes[i].rules.n;
+    }
+    if (is_unconstrained) {
+        place_request_of(out, nodes, n, NULL, 0, bytes);
+        return;
+    }
+
+    struct place_host other;
+    size_t most = 1 + d->places->n_refusals, pos = 0;
+
+    while (places_next_peer(d, daemon_now(), &pos, &other))
+        most++;
+
+    struct place_host *hosts = calloc(most, sizeof *hosts);
+    unsigned n_hosts = 0;
+
+    if (hosts)
+        hosts[n_hosts++] = (struct place_host){.id = d->me.id, .load.cpu = places_cpu_digest(d)};
+    for (pos = 0;
+         hosts && n_hosts < most && places_next_peer(d, daemon_now(), &pos, &hosts[n_hosts]);)
+        n_hosts++;
+    for (unsigned i = 0; hosts && i < list.n && n_hosts < most; i++)
+        if (!list.of[i].cpu && !net_is_member(d, &list.of[i].host))
+            hosts[n_hosts++] = (struct place_host){.id = list.of[i].host}; /* of another domain */
+
+    place_request_of(out, nodes, n, hosts, n_hosts, bytes);
+    for (unsigned k = 0; !hosts && k < out->n_groups; k++)
+        out->group[k].unlisted = PLACE_UNLISTED;
+    free(hosts);
+}
+
+void places_request(void *daemon, const struct vi_id *env, struct place_guest *nodes, unsigned n,
+                    size_t bytes, struct place_request *out)
+{
+    list.n = 0;
+    request_of(daemon, env, nodes, n, bytes, out);
+}

@@ -1,0 +1,41 @@
+/* In which domain guests should be. Pure; see README.md. */
+#ifndef POLICY_PLACE_DOMAIN_H
+#define POLICY_PLACE_DOMAIN_H
+
+#include "policy/place/place.h"
+
+#define PLACE_HOSTS 64
+
+/* The sums over a domain's hosts. */
+struct place_domain {
+    uint64_t free_kb;
+    double capacity_pct, claimed_pct;
+};
+
+/* The best hosts of one domain, without planned guests. */
+struct place_site {
+    unsigned n;
+    struct place_host host[PLACE_HOSTS];
+};
+
+/* What several new guests would get in their home domain. */
+struct place_home {
+    double slowest; /* the part of its demand that the slowest gets; 0: one finds no host */
+    uint32_t speed; /* of the fastest host, against which that counts */
+};
+
+struct place_home place_at_home(const struct place_guest *g, unsigned guests,
+                                const struct place_site *home);
+/* Chooses the domain whose hosts are worth a look, of those that would take the new guests. Returns
+ * its index, or n if they should be made at home. */
+unsigned place_domain(const struct place_guest *g, unsigned guests, struct place_home home,
+                      const struct place_domain *others, unsigned n);
+/* Returns whether the slowest guest would get clearly more on those hosts of another domain, where
+ * visitors get only what the domain's own guests leave. */
+bool place_is_worth_visiting(const struct place_guest *g, unsigned guests, struct place_home home,
+                             const struct place_site *away);
+/* Returns whether a guest that is about to start gains clearly by going `there`. */
+bool place_is_worth_leaving(const struct place_guest *g, const struct place_host *here,
+                            const struct place_host *there);
+
+#endif
