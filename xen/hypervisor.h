@@ -400,7 +400,7 @@ struct hv_view {
     "it has no screen: only an HVM guest with `vnc`, or a guest with `vfb`, has one"
 #define HV_VIEW_SUSPENDED "it is suspended"
 
-/* A guest whose memory is in a file on this host (xen/saved/README.md). */
+/* A guest whose memory is in a file on this host (peer/root/saved/README.md). */
 struct hv_saved {
     struct vi_id uuid;
     bool incoming;         /* store_saved has written it, and own_saved hasn't followed yet */
@@ -544,8 +544,9 @@ struct hypervisor_ops {
     int (*view)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                 const struct hv_view *view, hv_view_done *done, void *arg);
 
-    /* Saved guests. The agent builds these operations of the others (xen/saved/), so only `remote`
-     * has them. All but list_saved answer VI_EAGAIN while another of them has the same guest. */
+    /* Saved guests. The agent builds these operations of the others (peer/root/saved/), so only
+     * `remote` has them. All but list_saved answer VI_EAGAIN while another of them has the same
+     * guest. */
 
     /* Suspends a running or parked guest, writes its memory to a file durably, and destroys its
      * domain. After a failure it runs on, and no file is left. VI_EFULL: the space lacks.
@@ -578,6 +579,10 @@ struct hypervisor_ops {
      * it be restored. May be repeated. */
     int (*own_saved)(struct hypervisor *h, const struct vi_id *uuid, hv_done *done, void *arg);
 
+    /* As `suspend`, but the guest is suspended first, and its balloon isn't brought to rest. Only
+     * the agent asks for that, so `remote` has NULL. */
+    int (*suspend_to_file)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
+                           hv_done *done, void *arg);
     /* Waits until what a paused guest has written to its shared disks has left this host. Only the
      * agent's fence asks for that, so `remote` has NULL. */
     int (*flush)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,

@@ -6,7 +6,7 @@ DAEMON = ["peer/daemon/" + f for f in """core net authority host envs apart ethe
           gains envmove queue provision guests disks policy convert power protect sleep remote operations owners snapshots edits
           backup replicas recovery usage answers service""".split()]
 PEER = ["peer/base", "peer/common/failure", "peer/common/methods",  "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
-        "peer/common/operation", "peer/root/supervisor", "peer/root/agent",
+        "peer/common/operation", "peer/root/supervisor", "peer/root/saved", "peer/root/agent",
         "peer/client/setup", "peer/client/cli", "peer/client/watch", "peer/web", "peer/client/commands", *DAEMON,
         "peer/daemon"]  # peer.c gets its links from the supervisor
 ORDERS = [
@@ -27,14 +27,14 @@ NOT_OF_THE_DAEMON = ("peer/root/", "peer/client/", "peer/web")
 # What others may include. A folder that is not here shows all of its headers, but internal.h and *_internal.h never.
 PUBLIC = {
     "gossip": {"extras.h", "gossip.h", "member_meta.h"},
-    "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/pack": set(),
+    "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/pack": {"message.h", "packer.h", "spares.h", "unpacker.h"},
     "overlay/bulk": {"leftovers.h"},
     "policy": {"policy.h"}, "policy/place": {"request.h", "domain.h", "blocks.h"}, "policy/host": {"standby.h"}, "policy/handover": set(), "policy/envmove": set(), "policy/turns": {"request.h", "turns.h"},
     "policy/survive": {"survive.h"},
-    "xen": {"hypervisor.h", "fencing.h", "grub.h", "quiesce.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "start_rules.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "inspect.h", "orphan.h", "verify.h", "point.h", "snap.h", "disk.h", "disks.h", "record.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
+    "xen": {"hypervisor.h", "reply.h", "fencing.h", "grub.h", "quiesce.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "start_rules.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "identity.h", "inspect.h", "orphan.h", "verify.h", "point.h", "snap.h", "disk.h", "disks.h", "record.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h", "cfg.h"}, "xen/simulated": {"simulated.h"},
     "peer/common/keys": {"keys.h"}, "peer/common/config": {"config.h", "characters.h", "json.h", "node_list.h"}, "peer/common/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
-    "peer/root/supervisor": {"supervisor.h", "notify.h"}, "peer/root/agent": {"agent.h"}, "peer/client/setup": {"setup.h"},
+    "peer/root/supervisor": {"supervisor.h", "notify.h"}, "peer/root/saved": {"saved.h"}, "peer/root/agent": {"agent.h"}, "peer/client/setup": {"setup.h"},
     "peer/client/cli": {"changed.h", "cli.h", "client.h", "command.h", "operation.h", "print.h", "stored.h", "terminal.h"}, "peer/client/commands": set(),
     "peer/common/doctor": {"doctor.h", "hooks.h", "seeds.h"}, "peer/client/watch": {"watch.h"}, "peer/web": {"web.h"},
     "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_changed.h", "rpc_check.h", "rpc_fields.h", "rpc_params.h", "rpc_takes.h", "rpc_request.h", "events.h", "history.h", "audit.h"},

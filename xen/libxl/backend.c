@@ -132,8 +132,8 @@ static int do_change(struct hypervisor *h, uint32_t domid, const struct vi_id *u
     return 0;
 }
 
-static int do_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
-                      hv_done *done, void *arg)
+static int suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
+                   bool to_file, hv_done *done, void *arg)
 {
     struct backend_op *op = guest_op(h, backend_step_suspend, domid, uuid, done, arg);
     if (!op) {
@@ -141,7 +141,20 @@ static int do_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *
         return VI_EFULL;
     }
     op->fd = fd;
+    op->to_file = to_file;
     return 0;
+}
+
+static int do_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
+                      hv_done *done, void *arg)
+{
+    return suspend(h, domid, uuid, fd, false, done, arg);
+}
+
+static int do_suspend_to_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                              int fd, hv_done *done, void *arg)
+{
+    return suspend(h, domid, uuid, fd, true, done, arg);
 }
 
 static int do_steer(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
@@ -247,6 +260,7 @@ static const struct hypervisor_ops libxl_ops = {
     .attach = do_attach,
     .detach = do_detach,
     .rename = backend_rename,
+    .suspend_to_file = do_suspend_to_file,
     .flush = do_flush,
     .peer = backend_offers_peer,
     .close = backend_close,

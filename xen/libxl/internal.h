@@ -190,6 +190,7 @@ struct backend_op {
     unsigned n_moving;
     struct kept_disk moving[HV_DISKS_MAX];
 
+    bool to_file; /* suspend_to_file */
     /* suspend: the guest's balloon is brought to rest first */
     backend_step *rested;
     vi_time held_at;

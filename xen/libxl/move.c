@@ -233,7 +233,7 @@ static void suspended(struct backend_op *op)
     err = backend_lookup(op->lx, op->domid, &op->uuid, &info);
     if (!err) {
         backend_state(&info, &state, &reason);
-        same = backend_rested(op, info.current_memkb);
+        same = op->to_file || backend_rested(op, info.current_memkb);
         libxl_dominfo_dispose(&info);
     }
     if (err)
@@ -301,6 +301,16 @@ static void send_now(struct backend_op *op)
                     "sending");
 }
 
+/* The guest stands still before its first page is read, so its balloon may do what it likes. */
+static void send_to_file(struct backend_op *op)
+{
+    blocking(op->fd);
+    backend_wake(op);
+    backend_started(op,
+                    libxl_domain_suspend(op->lx->ctx, op->domid, op->fd, 0, backend_how(op, sent)),
+                    "saving");
+}
+
 void backend_step_suspend(struct backend_op *op)
 {
     struct backend *lx = op->lx;
@@ -327,7 +337,10 @@ void backend_step_suspend(struct backend_op *op)
         return;
     op->exclusive = true;
     backend_offer_sending(lx, op->domid, true);
-    backend_rest_then(op, send_now);
+    if (op->to_file)
+        send_to_file(op);
+    else
+        backend_rest_then(op, send_now);
 }
 
 /* ---- restore */

@@ -34,7 +34,7 @@ bool sim_name_ok(const char *name); /* [A-Za-z0-9_.+-], as hv_description_decode
 
 struct sim_store_host {
     bool shadow, no_hook;
-    unsigned scan_mib_s;
+    unsigned scan_mib_s, save_mib_s;
     struct sim_host_config host;
     vi_time late;
     uint64_t stream_max_kb;
@@ -94,7 +94,7 @@ struct sim {
     const struct hypervisor_ops *plain; /* the operations, and what shared.c makes of them */
     struct hypervisor_ops ops;
     bool shadow, no_hook;
-    unsigned scan_mib_s;
+    unsigned scan_mib_s, save_mib_s;
     struct sim_disk *open_disks;
     struct vi_rng rng; /* chooses the blocks that guests write to */
     vi_time wrote_at;

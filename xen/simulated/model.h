@@ -142,6 +142,7 @@ struct sim_guest {
     uint64_t own_kb;
     uint32_t own_weight;
     bool sending;    /* it is being sent, so set_memory is refused */
+    bool in_file;    /* its latest stream went to a file, or came from one */
     bool steered;    /* its next copy waits after each round */
     uint32_t slowed; /* a cap while it is being sent; 0: none */
     bool parked;     /* HV_SET_PARKED */

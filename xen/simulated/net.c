@@ -25,6 +25,7 @@
 struct command {
     char words[WORDS_MAX][SIM_NAME_MAX];
     unsigned n;
+    bool may_fail; /* silently */
 };
 
 struct chain {
@@ -77,7 +78,7 @@ static void next_after_close(uv_handle_t *h)
 static void command_ended(uv_process_t *p, int64_t status, int sig)
 {
     struct chain *c = p->data;
-    if (status || sig) {
+    if ((status || sig) && !c->commands[c->at].may_fail) {
         const struct command *k = &c->commands[c->at];
         snprintf(c->detail, sizeof c->detail, "failed:");
         for (unsigned i = 0; i < k->n; i++)
@@ -106,8 +107,9 @@ static void next_command(struct chain *c)
     for (unsigned i = 0; i < k->n; i++)
         argv[i] = k->words[i];
     argv[k->n] = NULL;
-    uv_stdio_container_t io[3] = {
-        {.flags = UV_IGNORE}, {.flags = UV_IGNORE}, {.flags = UV_INHERIT_FD, .data.fd = 2}};
+    uv_stdio_container_t io[3] = {{.flags = UV_IGNORE},
+                                  {.flags = UV_IGNORE},
+                                  {.flags = k->may_fail ? UV_IGNORE : UV_INHERIT_FD, .data.fd = 2}};
     uv_process_options_t o = {
         .file = argv[0], .args = argv, .exit_cb = command_ended, .stdio = io, .stdio_count = 3};
     memset(&c->process, 0, sizeof c->process);
@@ -162,6 +164,10 @@ int sim_net_create(struct sim_net *n, const struct sim_guest *g, sim_net_done *d
         veth_name(g, veth);
         bridge_mtu(g->cfg.vifs[0].bridge, mtu);
         mac_format(g->cfg.vifs[0].mac, mac);
+        if (n->limbo[0]) { /* where a guest whose saved memory was discarded has left its veth */
+            WORDS(command(c), "ip", "-n", n->limbo, "link", "del", veth);
+            c->commands[0].may_fail = true;
+        }
         WORDS(command(c), "ip", "link", "add", veth, "mtu", mtu, "type", "veth", "peer", "name",
               g->cfg.ifname, "mtu", mtu, "address", mac, "netns", g->cfg.netns);
         if (g->cfg.vifs[0].bridge[0])

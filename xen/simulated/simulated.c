@@ -293,6 +293,18 @@ static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *u
                    err == VI_EFULL ? "the host has too little free memory" : "it doesn't run");
 }
 
+/* Ends a job that has sent or received the guest, once a file would have been written or read. */
+static void after_stream(struct sim_job *j, const struct sim_guest *g, int err, const char *detail)
+{
+    if (err || !g || !g->in_file) {
+        sim_job_later(j, err, detail);
+        return;
+    }
+
+    uint64_t kb = g->cfg.load.used_kb < g->current_kb ? g->cfg.load.used_kb : g->current_kb;
+    (void)sim_job_rest(j, (vi_time)kb * VI_SEC / 1024 / j->sim->save_mib_s);
+}
+
 static void suspended(void *arg, int err, const char *detail, uint32_t domid)
 {
     struct sim_job *j = arg;
@@ -305,11 +317,11 @@ static void suspended(void *arg, int err, const char *detail, uint32_t domid)
     }
     if (!err && !told)
         sim_emit(j->sim, HV_EV_CHANGED, j->domid, &j->uuid, HV_SUSPEND);
-    sim_job_later(j, err, detail);
+    after_stream(j, g, err, detail);
 }
 
-static int op_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
-                      hv_done *done, void *arg)
+static int suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
+                   bool to_file, hv_done *done, void *arg)
 {
     struct sim_guest *g;
     struct sim_job *j = guest_job(h, domid, uuid, done, arg, &g);
@@ -321,6 +333,8 @@ static int op_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *
               : g->sending           ? VI_EAGAIN
                                      : sim_stream_send(j->sim, g, fd, suspended, j);
     if (!err) {
+        g->in_file = to_file;
+        g->steered &= !to_file;
         sim_model_send(g);
         if (is_copied_freely(j->sim, g))
             g->parked = false;
@@ -332,6 +346,18 @@ static int op_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *
                           err == VI_ESTATE   ? "the guest isn't running"
                           : err == VI_EAGAIN ? "the guest is being sent already"
                                              : "the stream can't be used");
+}
+
+static int op_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
+                      hv_done *done, void *arg)
+{
+    return suspend(h, domid, uuid, fd, false, done, arg);
+}
+
+static int op_suspend_to_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                              int fd, hv_done *done, void *arg)
+{
+    return suspend(h, domid, uuid, fd, true, done, arg);
 }
 
 static int op_steer(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
@@ -354,7 +380,7 @@ static void restored(void *arg, int err, const char *detail, uint32_t domid)
     const struct sim_guest *g = err ? NULL : sim_model_find(j->sim->model, domid, &j->uuid);
     j->domid = domid;
     j->kb = g ? g->current_kb : 0;
-    sim_job_later(j, err, detail);
+    after_stream(j, g, err, detail);
 }
 
 static int op_restore(struct hypervisor *h, const struct hv_description *d, int fd,
@@ -644,6 +670,7 @@ static const struct hypervisor_ops ops = {
     .attach = op_attach,
     .detach = op_detach,
     .rename = op_rename,
+    .suspend_to_file = op_suspend_to_file,
     .peer = sim_op_peer,
     .close = op_close,
 };
@@ -679,6 +706,7 @@ struct hypervisor *hypervisor_simulated_open(uv_loop_t *loop,
     s->stream_max_kb = host.stream_max_kb;
     s->shadow = host.shadow;
     s->scan_mib_s = host.scan_mib_s;
+    s->save_mib_s = host.save_mib_s;
     s->no_hook = host.no_hook;
     s->late_list = s->late_domain = host.late;
     snprintf(s->netns_prefix, sizeof s->netns_prefix, "%s", host.netns_prefix);

@@ -16,6 +16,7 @@
  *                            generation=N   of its CPU: 1 adds AVX2 for guests, 2 also AVX512F
  *                            tsc=MHZ        the frequency of its time stamp counter
  *                            uplink=120 disk=120   their speeds in MiB/s
+ *                            save=500       MiB/s at which it saves and restores used memory
  *                            no-dom0-mem    Xen was started without `dom0_mem=`
  *                            shadow         Xen has shadow paging, so PV guests migrate live
  *                            scan=1000      they do so without it; the MiB/s that scans report
@@ -34,6 +35,8 @@
  *                          happened, storage.met exists
  *   create.fault           libxl refuses new domains with this option, as `nx=0`, or `all`
  *   NAME.save              a guest that `save` has written
+ *   saved/                 the guests that Violin has saved (peer/root/saved/)
+ *   saved.space            the MiB that those may take together, as if the disk had no more
  *   watchdog               exists while the host's watchdog is armed (fencing.c)
  *   xenconsole.DOMID       whoever locks it stands for `xl console` (view.c)
  *   sim.sock               the control socket: a command per line; answers `ok …` or `error …`

@@ -43,6 +43,61 @@ int sim_store_new_boot_id(const char *dir, struct vi_id *id)
     return file_replace(PATH_OF("%s/boot_id", dir), text, strlen(text), FILE_PUBLIC);
 }
 
+static bool take_word(const char *w, struct sim_store_host *out)
+{
+    unsigned n, minor;
+    if (sscanf(w, "cpus=%u", &n) == 1 && n >= 1 && n <= 1024)
+        out->host.cpus = n;
+    else if (sscanf(w, "sockets=%u", &n) == 1 && n <= 16)
+        out->host.sockets = n;
+    else if (sscanf(w, "threads=%u", &n) == 1 && n <= 4)
+        out->host.threads = n;
+    else if (sscanf(w, "pool=%u", &n) == 1)
+        out->host.pool = n;
+    else if (!strcmp(w, "sched=null"))
+        out->host.has_null_scheduler = true;
+    else if (!strcmp(w, "tables"))
+        out->host.needs_tables = true;
+    else if (sscanf(w, "memory=%u", &n) == 1 && n >= 64)
+        out->host.total_kb = (uint64_t)n * 1024;
+    else if (sscanf(w, "dom0=%u", &n) == 1)
+        out->host.dom0_kb = (uint64_t)n * 1024;
+    else if (sscanf(w, "dom0-load=%u", &n) == 1)
+        out->host.dom0_pct = n;
+    else if (sscanf(w, "mhz=%u", &n) == 1)
+        out->host.cpu_mhz = n;
+    else if (sscanf(w, "stream=%u", &n) == 1 && n <= 65536)
+        out->stream_max_kb = (uint64_t)n * 1024;
+    else if (sscanf(w, "xen=%u.%u", &n, &minor) == 2 && n < 256 && minor < 256)
+        out->host.xen = n << 8 | minor;
+    else if (sscanf(w, "generation=%u", &n) == 1 && n <= 2)
+        out->host.generation = n;
+    else if (sscanf(w, "tsc=%u", &n) == 1 && n <= 10000)
+        out->host.tsc_khz = n * 1000;
+    else if (sscanf(w, "uplink=%u", &n) == 1 && n <= SIM_IO_MOST)
+        out->host.uplink_mib_s = n;
+    else if (sscanf(w, "disk=%u", &n) == 1 && n <= SIM_IO_MOST)
+        out->host.disk_mib_s = n;
+    else if (sscanf(w, "late=%u", &n) == 1 && n <= 60000)
+        out->late = n * VI_MSEC;
+    else if (sscanf(w, "scan=%u", &n) == 1)
+        out->scan_mib_s = n;
+    else if (sscanf(w, "save=%u", &n) == 1 && n >= 1)
+        out->save_mib_s = n;
+    else if (!strcmp(w, "shadow"))
+        out->shadow = true;
+    else if (!strcmp(w, "no-hook"))
+        out->no_hook = true;
+    else if (!strcmp(w, "no-dom0-mem"))
+        out->host.no_dom0_mem = true;
+    else if (!strncmp(w, "netns=", 6) && sim_name_ok(w + 6) &&
+             strlen(w + 6) < sizeof out->netns_prefix)
+        snprintf(out->netns_prefix, sizeof out->netns_prefix, "%s", w + 6);
+    else
+        return false;
+    return true;
+}
+
 /* Reads host.conf: words `key=value` on any number of lines. `#` begins a comment. */
 static int read_host(const char *path, struct sim_store_host *out, char *why, size_t why_size)
 {
@@ -55,58 +110,11 @@ static int read_host(const char *path, struct sim_store_host *out, char *why, si
         char *save = NULL;
         line[strcspn(line, "#\r\n")] = '\0';
         for (char *w = strtok_r(line, " \t", &save); w && !err; w = strtok_r(NULL, " \t", &save)) {
-            unsigned n, minor;
-            if (sscanf(w, "cpus=%u", &n) == 1 && n >= 1 && n <= 1024)
-                out->host.cpus = n;
-            else if (sscanf(w, "sockets=%u", &n) == 1 && n <= 16)
-                out->host.sockets = n;
-            else if (sscanf(w, "threads=%u", &n) == 1 && n <= 4)
-                out->host.threads = n;
-            else if (sscanf(w, "pool=%u", &n) == 1)
-                out->host.pool = n;
-            else if (!strcmp(w, "sched=null"))
-                out->host.has_null_scheduler = true;
-            else if (!strcmp(w, "tables"))
-                out->host.needs_tables = true;
-            else if (sscanf(w, "memory=%u", &n) == 1 && n >= 64)
-                out->host.total_kb = (uint64_t)n * 1024;
-            else if (sscanf(w, "dom0=%u", &n) == 1)
-                out->host.dom0_kb = (uint64_t)n * 1024;
-            else if (sscanf(w, "dom0-load=%u", &n) == 1)
-                out->host.dom0_pct = n;
-            else if (sscanf(w, "mhz=%u", &n) == 1)
-                out->host.cpu_mhz = n;
-            else if (sscanf(w, "stream=%u", &n) == 1 && n <= 65536)
-                out->stream_max_kb = (uint64_t)n * 1024;
-            else if (sscanf(w, "xen=%u.%u", &n, &minor) == 2 && n < 256 && minor < 256)
-                out->host.xen = n << 8 | minor;
-            else if (sscanf(w, "generation=%u", &n) == 1 && n <= 2)
-                out->host.generation = n;
-            else if (sscanf(w, "tsc=%u", &n) == 1 && n <= 10000)
-                out->host.tsc_khz = n * 1000;
-            else if (sscanf(w, "uplink=%u", &n) == 1 && n <= SIM_IO_MOST)
-                out->host.uplink_mib_s = n;
-            else if (sscanf(w, "disk=%u", &n) == 1 && n <= SIM_IO_MOST)
-                out->host.disk_mib_s = n;
-            else if (sscanf(w, "late=%u", &n) == 1 && n <= 60000)
-                out->late = n * VI_MSEC;
-            else if (sscanf(w, "scan=%u", &n) == 1)
-                out->scan_mib_s = n;
-            else if (!strcmp(w, "shadow"))
-                out->shadow = true;
-            else if (!strcmp(w, "no-hook"))
-                out->no_hook = true;
-            else if (!strcmp(w, "no-dom0-mem"))
-                out->host.no_dom0_mem = true;
-            else if (!strncmp(w, "netns=", 6) && sim_name_ok(w + 6) &&
-                     strlen(w + 6) < sizeof out->netns_prefix)
-                snprintf(out->netns_prefix, sizeof out->netns_prefix, "%s", w + 6);
-            else
-                err = VI_EINVAL;
-            if (err)
-                snprintf(why, why_size,
-                         "%s: `%.32s` isn't valid: write for example cpus=2 memory=2048 dom0=256",
-                         path, w);
+            if (!take_word(w, out))
+                err = vi_fail(
+                    VI_EINVAL, why, why_size,
+                    "%s: `%.32s` isn't valid: write for example cpus=2 memory=2048 dom0=256", path,
+                    w);
         }
     }
     fclose(f);
@@ -125,6 +133,7 @@ int sim_store_open(const char *dir, struct sim_store_host *out, char *why, size_
     out->host.dom0_pct = 2;
     out->host.total_kb = 2048 * 1024;
     out->host.dom0_kb = 256 * 1024;
+    out->save_mib_s = 500;
     out->stream_max_kb = 8 * 1024;
     snprintf(path, sizeof path, "%s/guests", dir);
     if ((mkdir(dir, 0700) && errno != EEXIST) || (mkdir(path, 0700) && errno != EEXIST))

@@ -5,6 +5,7 @@
  *           2 the guest as text, once
  *           3 the end: the number of bytes of pages
  *           4 what the guest has written to one of its disks: index (1 byte), numbers (disk.c)
+ *           5 empty: the stream is kept in a file, which takes its time to read
  *
  * The sender begins with all used memory, limited by `stream` in host.conf. Then it sends in rounds
  * what the guest has dirtied meanwhile, until little is left or OWN_ROUNDS is reached. A
@@ -40,7 +41,7 @@
 #define PAGES_MAX  ((uint64_t)64 << 30)
 #define TURNS      32 /* chunks in a row before the loop gets to its other work */
 
-enum frame { FRAME_PAGES = 1, FRAME_STATE = 2, FRAME_END = 3, FRAME_WRITTEN = 4 };
+enum frame { FRAME_PAGES = 1, FRAME_STATE = 2, FRAME_END = 3, FRAME_WRITTEN = 4, FRAME_FILE = 5 };
 enum phase { LIVE, WAITING, CUTTING, LAST, TAIL, RECEIVING, FINISHED };
 
 struct sim_stream {
@@ -66,7 +67,7 @@ struct sim_stream {
     /* receiving */
     struct hv_description description;
     struct sim_guest state;
-    bool have_magic, have_state;
+    bool have_magic, have_state, is_from_file;
     uint64_t received;
     struct sim_tables tables;
     size_t at, len;
@@ -325,10 +326,14 @@ static int fill_tail(struct sim_stream *t, const struct sim_guest *g)
         return n;
     put_head(t->buffer, FRAME_STATE, (uint32_t)n);
     uint8_t *end = t->buffer + HEAD + n;
+    if (g->in_file) {
+        put_head(end, FRAME_FILE, 0);
+        end += HEAD;
+    }
     put_head(end, FRAME_END, 8);
     put_le(end + HEAD, 8, t->sent);
     t->at = 0;
-    t->len = HEAD + (size_t)n + HEAD + 8;
+    t->len = (size_t)(end - t->buffer) + HEAD + 8;
     t->phase = TAIL;
     if (t->real)
         wrap_frames(t);
@@ -345,7 +350,7 @@ static void refill(struct sim_stream *t)
         finish(t, 0, "");
     } else if (t->phase == LIVE && g->state != HV_RUNNING) {
         finish(t, VI_ESTATE, "the guest stopped running meanwhile");
-    } else if (t->phase == LIVE && sim_pauses(t->sim, g)) {
+    } else if (t->phase == LIVE && (g->in_file || sim_pauses(t->sim, g))) {
         stop_guest(t, g);
     } else if (t->left) {
         fill_pages(t);
@@ -429,6 +434,7 @@ static void take_end(struct sim_stream *t)
         return;
     }
     t->domid = domid;
+    g->in_file = t->is_from_file;
     sim_save(t->sim, g);
     sim_emit(t->sim, HV_EV_APPEARED, domid, &t->uuid, HV_REASON_NONE);
     finish(t, 0, "");
@@ -453,9 +459,8 @@ static bool take_frame(struct sim_stream *t)
         return false;
     uint32_t len = get_le32(t->buffer + 1);
     uint8_t type = t->buffer[0];
-    if (len > CHUNK || type < FRAME_PAGES || type > FRAME_WRITTEN ||
-        (type == FRAME_END && len != 8) || (type == FRAME_WRITTEN && !len) ||
-        t->received > PAGES_MAX) {
+    if (len > CHUNK || type < FRAME_PAGES || type > FRAME_FILE || (type == FRAME_END && len != 8) ||
+        (type == FRAME_WRITTEN && !len) || t->received > PAGES_MAX) {
         finish(t, VI_EPROTO, "the stream is malformed");
         return false;
     }
@@ -467,6 +472,8 @@ static bool take_frame(struct sim_stream *t)
         take_state(t, len);
     else if (type == FRAME_WRITTEN)
         take_written(t, len);
+    else if (type == FRAME_FILE)
+        t->is_from_file = true;
     else
         take_end(t);
     if (t->phase == FINISHED)

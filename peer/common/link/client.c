@@ -25,17 +25,19 @@ union result_value {
     struct link_listed listed;
     struct link_disks_listed disks;
     struct verify_result verified;
+    struct link_saved_listed saved;
 };
 
 static const struct codec *const result_codecs[R_IGNORED + 1] = {
-    [R_HOST] = &link_host,     [R_DESCRIBE] = &link_description,
-    [R_RESTORE] = &link_built, [R_ENV] = &link_env,
-    [R_FACTS] = &link_facts,   [R_FENCE] = &link_fence_facts,
-    [R_IMAGE] = &link_image,   [R_CARD] = &link_card,
-    [R_FILE] = &link_file,     [R_DISKS] = &link_disks_listed,
-    [R_VIEW] = &link_view,     [R_VERIFIED] = &link_verified,
-    [R_LIST] = &link_listed,   [R_SNAPS] = &link_listed,
-    [R_POINTS] = &link_listed, [R_NOTE] = &link_listed};
+    [R_HOST] = &link_host,         [R_DESCRIBE] = &link_description,
+    [R_RESTORE] = &link_built,     [R_ENV] = &link_env,
+    [R_FACTS] = &link_facts,       [R_FENCE] = &link_fence_facts,
+    [R_IMAGE] = &link_image,       [R_CARD] = &link_card,
+    [R_FILE] = &link_file,         [R_DISKS] = &link_disks_listed,
+    [R_VIEW] = &link_view,         [R_VERIFIED] = &link_verified,
+    [R_LIST] = &link_listed,       [R_SNAPS] = &link_listed,
+    [R_POINTS] = &link_listed,     [R_NOTE] = &link_listed,
+    [R_SAVED] = &link_saved_listed};
 
 /* v is all zeros after an error. `listed` has n items, and is never NULL. */
 static void call_back(const struct call *k, int err, const char *text, const union result_value *v,
@@ -50,6 +52,7 @@ static void call_back(const struct call *k, int err, const char *text, const uni
     case R_VERIFIED: k->cb.verified(k->arg, err, text, &v->verified); break;
     case R_POINTS: k->cb.points(k->arg, err, text, listed, n); break;
     case R_NOTE: k->cb.note(k->arg, err || n ? err : VI_EPROTO, text, n ? listed : NULL); break;
+    case R_SAVED: k->cb.saved(k->arg, err, listed, n, &v->saved.host); break;
     case R_DESCRIBE: k->cb.describe(k->arg, err, text, &v->description); break;
     case R_RESTORE: k->cb.restore(k->arg, err, text, v->built.domid, v->built.kb); break;
     case R_QUEUE: k->cb.queue(k->arg, err, text, &k->env, fd); break;
@@ -80,6 +83,8 @@ static unsigned count_of(enum result kind, const union result_value *v)
 {
     if (kind == R_DISKS)
         return v->disks.n;
+    if (kind == R_SAVED)
+        return v->saved.n;
     return result_codecs[kind] == &link_listed ? v->listed.n : 0;
 }
 
@@ -201,6 +206,8 @@ static void take_notification(struct agent_client *c, const char *method, struct
         take_page(c, r, R_POINTS, &disk_point_codec, POINTS_MAX);
     else if (!strcmp(method, "note.page"))
         take_page(c, r, R_NOTE, &point_note_codec, 1);
+    else if (!strcmp(method, "saved.page"))
+        take_page(c, r, R_SAVED, &link_saved, HV_GUESTS_MAX);
     else if (!strcmp(method, "disk.progress"))
         take_progress(c, r);
     else if (!strcmp(method, "disk.lost"))

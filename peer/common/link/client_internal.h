@@ -37,6 +37,7 @@ enum result {
     R_VERIFIED,
     R_POINTS,
     R_NOTE,
+    R_SAVED,
     R_IGNORED
 };
 
@@ -63,6 +64,7 @@ struct call {
         disks_verified *verified;
         disks_points_done *points;
         disks_note_done *note;
+        hv_saved_done *saved;
     } cb;
     void *arg;
     struct vi_id env;         /* R_QUEUE */
@@ -77,6 +79,7 @@ enum request_group {
     GROUP_DISK_LISTS,
     GROUP_SNAPSHOT_LISTS,
     GROUP_POINT_LISTS,
+    GROUP_SAVED_LISTS,
     GROUP_NEW_GUESTS,
     GROUP_NEW_DISKS,
     GROUP_FENCE,

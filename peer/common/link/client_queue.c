@@ -30,6 +30,7 @@ static const struct {
                     [GROUP_DISK_LISTS] = {.open_max = LISTS_OPEN, .shares = true},
                     [GROUP_SNAPSHOT_LISTS] = {.open_max = LISTS_OPEN, .shares = true},
                     [GROUP_POINT_LISTS] = {.open_max = LISTS_OPEN, .shares = true},
+                    [GROUP_SAVED_LISTS] = {.open_max = LISTS_OPEN, .shares = true},
                     [GROUP_NEW_GUESTS] = {.open_max = MAKINGS_OPEN},
                     [GROUP_NEW_DISKS] = {.open_max = MAKINGS_OPEN},
                     [GROUP_FENCE] = {.open_max = AGENT_OPEN_MAX}};
@@ -43,6 +44,8 @@ static enum request_group group_of(enum agent_method method)
     case AGENT_DISK_LIST: return GROUP_DISK_LISTS;
     case AGENT_DISK_SNAPSHOTS: return GROUP_SNAPSHOT_LISTS;
     case AGENT_DISK_POINTS: return GROUP_POINT_LISTS;
+    case AGENT_SAVED_LIST: return GROUP_SAVED_LISTS;
+    case AGENT_SAVED_RESTORE:
     case AGENT_CREATE: return GROUP_NEW_GUESTS;
     case AGENT_DISK_CREATE: return GROUP_NEW_DISKS;
     case AGENT_FENCE: return GROUP_FENCE;

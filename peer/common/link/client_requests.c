@@ -196,6 +196,60 @@ static int op_detach(struct hypervisor *h, uint32_t domid, const struct vi_id *u
     return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_save(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
+                   void *arg)
+{
+    struct agent_request q = {.method = AGENT_SAVE, .domid = domid, .uuid = *uuid};
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
+}
+
+static int op_restore_saved(struct hypervisor *h, const struct hv_description *d,
+                            hv_restore_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_SAVED_RESTORE, .description = *d};
+    return ask_hypervisor(h, &q, &(struct call){R_RESTORE, .cb.restore = done, .arg = arg}, -1);
+}
+
+static int op_discard_saved(struct hypervisor *h, const struct vi_id *uuid, hv_done *done,
+                            void *arg)
+{
+    struct agent_request q = {.method = AGENT_SAVED_DISCARD, .uuid = *uuid};
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
+}
+
+static int op_list_saved(struct hypervisor *h, hv_saved_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_SAVED_LIST};
+    return ask_hypervisor(h, &q, &(struct call){R_SAVED, .cb.saved = done, .arg = arg}, -1);
+}
+
+static int op_describe_saved(struct hypervisor *h, const struct vi_id *uuid, hv_describe_done *done,
+                             void *arg)
+{
+    struct agent_request q = {.method = AGENT_SAVED_DESCRIBE, .uuid = *uuid};
+    return ask_hypervisor(h, &q, &(struct call){R_DESCRIBE, .cb.describe = done, .arg = arg}, -1);
+}
+
+static int op_send_saved(struct hypervisor *h, const struct vi_id *uuid, int fd, hv_done *done,
+                         void *arg)
+{
+    struct agent_request q = {.method = AGENT_SAVED_SEND, .uuid = *uuid};
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), fd);
+}
+
+static int op_store_saved(struct hypervisor *h, const struct hv_description *d,
+                          const struct hv_saved *saved, int fd, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_SAVED_STORE, .description = *d, .saved = *saved};
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), fd);
+}
+
+static int op_own_saved(struct hypervisor *h, const struct vi_id *uuid, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_SAVED_OWN, .uuid = *uuid};
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
+}
+
 static void op_close(struct hypervisor *h)
 {
     h->on_event = NULL;
@@ -228,6 +282,14 @@ const struct hypervisor_ops agent_hypervisor_ops = {
     .attach = op_attach,
     .detach = op_detach,
     .rename = op_rename,
+    .save = op_save,
+    .restore_saved = op_restore_saved,
+    .discard_saved = op_discard_saved,
+    .list_saved = op_list_saved,
+    .describe_saved = op_describe_saved,
+    .send_saved = op_send_saved,
+    .store_saved = op_store_saved,
+    .own_saved = op_own_saved,
     .close = op_close,
 };
 

@@ -72,7 +72,8 @@ enum {
     ON_DISK = 2,     /* an operation of disks.h on the disk `disk` */
     BY_HANDOVER = 4, /* `handover` says who asks */
     HAS_STREAM = 8,  /* a descriptor comes with it */
-    ON_SET = 16      /* an operation of disks.h on several disks */
+    ON_SET = 16,     /* an operation of disks.h on several disks */
+    ON_FILE = 32     /* on saved guests' files alone */
 };
 
 struct method {
@@ -87,6 +88,7 @@ struct method {
 
 #define GUEST       F_RANGE(agent_request, domid, 1, DOMID_MAX), F_BYTES(agent_request, uuid)
 #define ENV         F_BYTES(agent_request, uuid)
+#define SAVED       F_BYTES(agent_request, uuid)
 #define IFACE       F_NAME(agent_request, iface, iface_name_ok)
 #define DESCRIPTION F_STRUCT(agent_request, description, link_description)
 #define DISK        F_BYTES(agent_request, disk)
@@ -156,6 +158,16 @@ static const struct method methods[AGENT_COUNT] = {
         F_NAME(agent_request, vdev, hv_vdev_ok))},
     [AGENT_DETACH] = {"detach", ON_GUEST, PARAMS(GUEST, DISK)},
     [AGENT_RENAME] = {"rename", ON_GUEST, PARAMS(GUEST, F_NAME(agent_request, name, hv_name_ok))},
+
+    [AGENT_SAVE] = {"save", ON_GUEST, PARAMS(GUEST)},
+    [AGENT_SAVED_RESTORE] = {"saved.restore", 0, PARAMS(DESCRIPTION)},
+    [AGENT_SAVED_DISCARD] = {"saved.discard", ON_FILE, PARAMS(SAVED)},
+    [AGENT_SAVED_LIST] = {"saved.list", ON_FILE, NO_PARAMS},
+    [AGENT_SAVED_DESCRIBE] = {"saved.describe", ON_FILE, PARAMS(SAVED)},
+    [AGENT_SAVED_SEND] = {"saved.send", ON_FILE | HAS_STREAM, PARAMS(SAVED)},
+    [AGENT_SAVED_STORE] = {"saved.store", ON_FILE | HAS_STREAM, PARAMS(DESCRIPTION,
+        F_STRUCT(agent_request, saved, link_saved))},
+    [AGENT_SAVED_OWN] = {"saved.own", ON_FILE, PARAMS(SAVED)},
 
     [AGENT_ENV_OPEN] = {"env.open", 0, PARAMS(ENV,
         F_RANGE(agent_request, mtu, MTU_MIN, MTU_MAX),
@@ -266,6 +278,11 @@ bool agent_request_on_disk(const struct agent_request *q)
            methods[q->method].is & (ON_DISK | ON_SET);
 }
 
+bool agent_request_on_file(const struct agent_request *q)
+{
+    return methods[q->method].is & ON_FILE;
+}
+
 bool agent_request_only_asks(const struct agent_request *q)
 {
     switch (q->method) {
@@ -278,6 +295,8 @@ bool agent_request_only_asks(const struct agent_request *q)
     case AGENT_IMAGE:
     case AGENT_CAN_CREATE:
     case AGENT_CAN_RECEIVE:
+    case AGENT_SAVED_LIST:
+    case AGENT_SAVED_DESCRIBE:
     case AGENT_DISK_LIST:
     case AGENT_DISK_SNAPSHOTS:
     case AGENT_DISK_POINTS:

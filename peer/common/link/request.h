@@ -58,6 +58,14 @@ enum agent_method {
     AGENT_ATTACH,
     AGENT_DETACH,
     AGENT_RENAME,
+    AGENT_SAVE,
+    AGENT_SAVED_RESTORE,
+    AGENT_SAVED_DISCARD,
+    AGENT_SAVED_LIST,
+    AGENT_SAVED_DESCRIBE,
+    AGENT_SAVED_SEND,
+    AGENT_SAVED_STORE,
+    AGENT_SAVED_OWN,
     /* The operations of disks.h. HASHES brings the second descriptor for the next MIRROR or
      * SERVE. */
     AGENT_DISK_LIST,
@@ -129,6 +137,7 @@ struct agent_request {
     enum disk_step step;
     enum disk_worth worth;
     struct hv_view view;
+    struct hv_saved saved;
     struct disk_set set;
     struct snap_order snap;
     struct verify_order verify;
@@ -154,6 +163,8 @@ int agent_request_decode(struct agent_request *q, const struct link_message *m);
 bool agent_request_on_guest(const struct agent_request *q); /* do domid and uuid name a guest? */
 bool agent_request_has_stream(const struct agent_request *q);
 bool agent_request_on_disk(const struct agent_request *q); /* is it an operation of disks.h? */
+/* Is it about a saved guest's file alone, and needs no check of a domain or a description? */
+bool agent_request_on_file(const struct agent_request *q);
 /* Does it change nothing, so that nobody needs to know what has become of it? */
 bool agent_request_only_asks(const struct agent_request *q);
 /* Is it on an environment's own bridge? Besides such guests, requests may only concern those on

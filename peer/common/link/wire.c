@@ -272,6 +272,22 @@ const struct codec link_disks_listed = CODEC(link_disks_listed, CODEC_UNBOUNDED,
         F_TEXT(link_disks_listed, space.pool.complaint),
         F_TEXT(link_disks_listed, space.pool.stalled))));
 
+const struct codec link_saved = CODEC(hv_saved, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(hv_saved, uuid),
+    F_BOOL(hv_saved, incoming),
+    F_UINT(hv_saved, file_bytes, INT64_MAX),
+    F_UINT(hv_saved, stream_bytes, INT64_MAX),
+    F_UINT(hv_saved, memory_kb, KB_MAX),
+    F_UINT(hv_saved, extra_kb, KB_MAX),
+    F_STRUCT(hv_saved, cpu, hv_cpu_codec),
+    F_ANY(hv_saved, tsc_khz)));
+
+const struct codec link_saved_listed = CODEC(link_saved_listed, CODEC_UNBOUNDED, F_TUPLE(
+    F_UINT(link_saved_listed, n, HV_GUESTS_MAX),
+    F_ANY(link_saved_listed, host.free_bytes),
+    F_ANY(link_saved_listed, host.save_kb_s),
+    F_ANY(link_saved_listed, host.restore_kb_s)));
+
 const struct codec link_progress = CODEC(link_progress, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(link_progress, id),
     F_ANY(link_progress, in_sync),

@@ -18,6 +18,8 @@ extern const struct codec link_built, link_image, link_file, link_card, link_env
     link_disks_listed, link_progress, link_lost;
 extern const struct codec link_view, link_id; /* of a struct hv_view, and a struct vi_id */
 extern const struct codec link_verified;      /* of a struct verify_result */
+extern const struct codec link_saved;         /* of a struct hv_saved */
+extern const struct codec link_saved_listed;
 
 struct link_built {
     uint32_t domid;
@@ -49,6 +51,11 @@ struct link_listed {
 struct link_disks_listed {
     unsigned n;
     struct disk_space space;
+};
+
+struct link_saved_listed {
+    unsigned n;
+    struct hv_saving host;
 };
 
 /* Notifications about the request `id`. */

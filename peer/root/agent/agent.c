@@ -108,12 +108,12 @@ static const char *own_folder(const char *path)
     return path;
 }
 
-static void load_owners(struct agent *a)
+static const char *folder_of_state(const struct agent *a)
 {
     const struct agent_options *o = a->options;
     const char *folder = strcmp(o->hypervisor, "simulated") ? o->state_dir : o->simulated_dir;
 
-    agent_owners_load(a, folder ? own_folder(folder) : NULL);
+    return folder ? own_folder(folder) : NULL;
 }
 
 /* Gives the folder of the disks: the configured one, or the default. */
@@ -223,6 +223,7 @@ static void try_hypervisor(struct agent *a)
         a->hv->on_event = on_hv_event;
         a->hv->event_arg = a;
         a->hv_up = true;
+        agent_saved_open(a, folder_of_state(a));
         vi_log(VI_LOG_INFO, "agent", "the %s hypervisor answers", a->options->hypervisor);
         tell_kind(a, HV_EV_BACK);
         return;
@@ -296,6 +297,8 @@ static void stop(struct agent *a)
     drop_peer(a);
     link_close(a->control);
     a->control = NULL;
+    saved_close(a->saved);
+    a->saved = NULL;
     if (a->hv)
         a->hv->ops->close(a->hv);
     a->hv = NULL;
@@ -482,7 +485,8 @@ int agent_main(const struct agent_options *o)
     } else {
         agent_fence_open(a); /* first, because a former agent's watchdog may be running */
         agent_unfinished_load(a);
-        load_owners(a); /* before the hypervisor, which goes on with reboots when it is opened */
+        /* before the hypervisor, which goes on with reboots when it is opened */
+        agent_owners_load(a, folder_of_state(a));
         open_disks(a);
         try_hypervisor(a);
     }

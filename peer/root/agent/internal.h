@@ -4,12 +4,13 @@
 
 #include "peer/root/agent/agent.h"
 #include "peer/root/agent/bridges/ports.h"
-#include "peer/root/agent/probe.h"
+#include "peer/root/agent/probe/probe.h"
 #include "peer/common/link/request.h"
 #include "peer/root/agent/tap.h"
 #include "peer/common/link/fence.h"
 #include "peer/common/link/wire.h"
 #include "xen/disks/host/host.h"
+#include "peer/root/saved/saved.h"
 
 #define AGENT_ENVS_MAX    512                  /* a domain has no more */
 #define AGENT_AT_ONCE_MAX (2 * AGENT_OPEN_MAX) /* those of the former daemon may still run */
@@ -112,6 +113,7 @@ struct agent {
     char problem[AGENT_WHY];
     struct disks *disks; /* NULL: there are none; no_disks says why */
     char no_disks[AGENT_WHY];
+    struct saved_guests *saved; /* NULL: it has no hypervisor, or no folder for them */
     struct agent_hashes hashes[AGENT_HASHES_MAX];
     unsigned next_hashes; /* the slot to reuse if none is free */
     uv_timer_t retry;
@@ -156,6 +158,7 @@ struct agent {
 struct agent_job {
     struct agent *a;
     uint32_t generation;
+    vi_time began;
     int fd;        /* the request's stream, until the operation takes it over */
     int stream;    /* index in `streams`, or -1 */
     bool looked;   /* the guests have been listed for it already */
@@ -176,6 +179,10 @@ void agent_result(struct agent_job *j, const struct codec *codec, const void *re
 /* Sends an answer without a result, and ends the job. */
 void agent_answer(struct agent_job *j, int err, const char *text);
 hv_done agent_done; /* the same as the callback of an operation */
+hv_describe_done agent_described;
+hv_restore_done agent_built;
+/* Takes the job's descriptor for an operation, and keeps a duplicate to end the stream with. */
+int agent_take_stream(struct agent_job *j, int *fd);
 /* Holds the peer's link while the agent has no room for a request, and else lets it be read. */
 void agent_pace(struct agent *a);
 void agent_on_request(struct agent *a, const struct link_message *m, int *fd);
@@ -218,6 +225,10 @@ void agent_reload(struct agent *a);
 
 /* witness.c. False: the request needs no hypervisor, and is carried out as on any host. */
 bool agent_witness_serve(struct agent_job *j);
+
+/* saved.c. own_folder may be NULL. */
+void agent_saved_open(struct agent *a, const char *own_folder);
+void agent_saved(struct agent_job *j); /* carries out AGENT_SAVE, or one of AGENT_SAVED_… */
 
 /* power.c */
 void agent_power(struct agent_job *j); /* carries out one of AGENT_POWER_… */

@@ -173,12 +173,14 @@ static void remember(struct agent *a, uint32_t domid, const struct vi_id *uuid, 
             (struct agent_guest){.domid = domid, .uuid = *uuid, .max_kb = max_kb, .vcpus = vcpus};
 }
 
-static void remember_list(struct agent *a, const struct hv_guest *g, unsigned n)
+static void remember_list(const struct agent_job *j, const struct hv_guest *g, unsigned n)
 {
+    struct agent *a = j->a;
     struct agent_guest *guest;
     agent_fence_seen(a, g, n);
     agent_unfinished_seen(a, g, n);
     agent_owners_seen(a, g, n);
+    saved_seen(a->saved, j->began, g, n);
     a->n_guests = 0;
     for (unsigned i = 0; i < n; i++) {
         if (!agent_may_touch(&g[i]) && !agent_guest_declared(a, &g[i]))
@@ -207,7 +209,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
         agent_answer(j, err, NULL);
         return;
     }
-    remember_list(j->a, guests, n);
+    remember_list(j, guests, n);
 
     struct hv_guest *pinned;
     if ((err = agent_vlans_pin(j->a, guests, n, &pinned))) {
@@ -219,7 +221,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     agent_result(j, &link_listed, &(struct link_listed){n}, -1);
 }
 
-static void on_describe(void *arg, int err, const char *detail, const struct hv_description *d)
+void agent_described(void *arg, int err, const char *detail, const struct hv_description *d)
 {
     if (err)
         agent_answer(arg, err, detail);
@@ -248,7 +250,7 @@ static void on_view(void *arg, int err, const char *detail, int fd, uint64_t pos
     close(fd); /* the peer has its own descriptor now */
 }
 
-static void on_restore(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
+void agent_built(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
 {
     struct agent_job *j = arg;
     const struct hv_description *d = &j->q.description;
@@ -264,8 +266,7 @@ static void on_restore(void *arg, int err, const char *detail, uint32_t domid, u
 
 /* ---- carrying out ---------------------------------------------------------------------------- */
 
-/* Gives the descriptor to a suspend or a restore, and keeps a duplicate to end the stream with. */
-static int take_stream(struct agent_job *j, int *fd)
+int agent_take_stream(struct agent_job *j, int *fd)
 {
     int type = 0;
     socklen_t size = sizeof type;
@@ -280,7 +281,8 @@ static int take_stream(struct agent_job *j, int *fd)
         j->stream = i;
         *fd = j->fd;
         j->fd = -1;
-        agent_unfinished_begin(j);
+        if (!agent_request_on_file(&j->q))
+            agent_unfinished_begin(j);
         return 0;
     }
     return VI_EFULL;
@@ -355,8 +357,14 @@ static int run_on_guest(struct agent_job *j, const char **why)
         *why = "the guest is protected, and this host's right to run it has ended";
         return VI_EAGAIN;
     }
+    bool outdates_file =
+        q->method == AGENT_UNPAUSE || q->method == AGENT_RESUME || q->method == AGENT_SUSPEND;
+    if (outdates_file && (err = saved_will_run(j->a->saved, &q->uuid, why)) != 0)
+        return err;
+
     switch (q->method) {
-    case AGENT_DESCRIBE: return h->ops->describe(h, q->domid, &q->uuid, on_describe, j);
+    case AGENT_SAVE: agent_saved(j); return 0;
+    case AGENT_DESCRIBE: return h->ops->describe(h, q->domid, &q->uuid, agent_described, j);
     case AGENT_SET_MEMORY: return h->ops->set_memory(h, q->domid, &q->uuid, q->kb, agent_done, j);
     case AGENT_SET_SCHED:
         return h->ops->set_sched(h, q->domid, &q->uuid, q->weight, q->cap, agent_done, j);
@@ -365,7 +373,7 @@ static int run_on_guest(struct agent_job *j, const char **why)
                    ? h->ops->change(h, q->domid, &q->uuid, q->setting, q->value, on_changed, j)
                    : VI_EUNSUPPORTED;
     case AGENT_SUSPEND:
-        err = take_stream(j, &fd);
+        err = agent_take_stream(j, &fd);
         return err ? err : h->ops->suspend(h, q->domid, &q->uuid, fd, agent_done, j);
     case AGENT_STEER:
         return h->ops->steer(h, q->domid, &q->uuid, q->round_step, q->cap, agent_done, j);
@@ -402,7 +410,7 @@ static void on_look(void *arg, int err, const struct hv_guest *guests, unsigned 
         agent_answer(j, err, NULL);
         return;
     }
-    remember_list(j->a, guests, n);
+    remember_list(j, guests, n);
     j->looked = true;
     go_on_guest(j);
 }
@@ -449,7 +457,8 @@ static int check_description(struct agent_job *j, const char **why)
 {
     struct hv_description *d = &j->q.description;
     const char *outside = j->a->options->outside_bridge;
-    bool create = j->q.method == AGENT_CREATE || j->q.method == AGENT_CAN_CREATE;
+    bool create = j->q.method == AGENT_CREATE || j->q.method == AGENT_CAN_CREATE ||
+                  j->q.method == AGENT_SAVED_RESTORE;
     for (unsigned i = 0; i < d->n_vifs; i++) {
         /* Only a guest that Violin makes or has made may have an interface to the outside. It is
          * the second one, and this host chooses its bridge. */
@@ -485,9 +494,11 @@ static void go_receive(struct agent_job *j)
     else if (!err && j->q.method == AGENT_CAN_CREATE)
         err = h->ops->can_create(h, d, agent_done, j);
     else if (!err && j->q.method == AGENT_CREATE)
-        err = h->ops->create(h, d, on_restore, j);
-    else if (!err && !(err = take_stream(j, &fd)))
-        err = h->ops->restore(h, d, fd, on_restore, j);
+        err = h->ops->create(h, d, agent_built, j);
+    else if (!err && j->q.method == AGENT_SAVED_RESTORE)
+        agent_saved(j);
+    else if (!err && !(err = agent_take_stream(j, &fd)))
+        err = h->ops->restore(h, d, fd, agent_built, j);
     if (err)
         agent_answer(j, err, why);
 }
@@ -636,9 +647,12 @@ static void go(struct agent_job *j)
              (err = h->ops->set_dom0_weight(h, j->q.weight, agent_done, j)) != 0)
         agent_answer(j, err, "");
     else if (j->q.method == AGENT_CAN_RECEIVE || j->q.method == AGENT_RESTORE ||
-             j->q.method == AGENT_CREATE || j->q.method == AGENT_CAN_CREATE)
+             j->q.method == AGENT_CREATE || j->q.method == AGENT_CAN_CREATE ||
+             j->q.method == AGENT_SAVED_RESTORE)
         go_receive(j);
-    else if (j->q.method == AGENT_SUSPEND)
+    else if (agent_request_on_file(&j->q))
+        agent_saved(j);
+    else if (j->q.method == AGENT_SUSPEND || j->q.method == AGENT_SAVE)
         agent_vlans_read(j->a, suspend_unless_vlans_keep, j);
     else if (agent_request_on_guest(&j->q))
         go_on_guest(j);
@@ -698,6 +712,7 @@ static void take_request(struct agent *a, const struct link_message *m, int *fd)
     }
     j->a = a;
     j->generation = a->generation;
+    j->began = vi_clock_boottime();
     j->q = q;
     j->fd = -1;
     j->stream = -1;

@@ -30,6 +30,8 @@ bool agent_witness_serve(struct agent_job *j)
         agent_result(j, &link_host, &(struct hv_host){.kind = "none"}, -1);
     else if (m == AGENT_LIST)
         agent_result(j, &link_listed, &(struct link_listed){0}, -1);
+    else if (m == AGENT_SAVED_LIST)
+        agent_saved(j);
     else if (m == AGENT_DISK_LIST) /* no disks, and no room for any */
         agent_result(j, &link_disks_listed, &(struct link_disks_listed){0}, -1);
     else

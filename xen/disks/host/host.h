@@ -57,6 +57,13 @@ void disk_host_guests(struct disks *s, const struct hv_guest *guests, unsigned n
  * only now, and one that was replaced a new one. It may block for some seconds. VI_EAGAIN: try
  * again. */
 int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t cap);
+/* The same for a guest that goes on from its saved memory, and so doesn't look at its disks anew.
+ */
+int disk_host_claim_saved(struct disks *s, const struct vi_id *id, char *why, size_t cap);
+/* Gives the record of a true copy, and the path of its volume or file. False: this host has none.
+ * Any thread may ask. */
+bool disk_host_true_copy(struct disks *s, const struct vi_id *id, struct disk_record *record,
+                         char path[DISK_PATH * 2]);
 
 /* The disk keeps its device for some minutes, or until a guest that runs is listed with it. */
 void disk_host_reserve(struct disks *s, const struct vi_id *id);

@@ -206,7 +206,8 @@ void disk_host_close_file(struct disks *s, const struct vi_id *id, int fd)
 
 /* ---- a guest that Violin starts */
 
-static int make_device(struct disk_host *h, const struct disk_record *r, char *why, size_t cap)
+static int make_device(struct disk_host *h, const struct disk_record *r, bool boots, char *why,
+                       size_t cap)
 {
     char device[DISK_PATH], below[DISK_PATH];
     struct disk_user user;
@@ -218,7 +219,7 @@ static int make_device(struct disk_host *h, const struct disk_record *r, char *w
     if (err != VI_ENOTFOUND)
         return err ? err : VI_ESTATE;
 
-    err = disk_store_start(h->store, r, disk_way_running(h, &r->id), why, cap);
+    err = disk_store_start(h->store, r, disk_way_running(h, &r->id), boots, why, cap);
     disk_found_forget(h, &r->id);
     if (!err)
         err = disk_store_device(h->store, &r->id, device, below, why, cap);
@@ -265,7 +266,7 @@ static bool needs_store(struct disk_host *h, const struct vi_id *id)
             (!h->devices->exists(&r) || disk_host_device(&h->disks, id, false, device, NULL, 0)));
 }
 
-int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t cap)
+static int claim(struct disks *s, const struct vi_id *id, bool boots, char *why, size_t cap)
 {
     struct disk_host *h = (struct disk_host *)s;
     struct disk_record found;
@@ -281,9 +282,36 @@ int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t c
     int err = met ? disk_store_note(h->store, &found, why, cap) : 0;
     const struct disk_record *r = disk_store_find(h->store, id);
     if (!err && r && r->kind == DISK_TRUE)
-        err = make_device(h, r, why, cap);
+        err = make_device(h, r, boots, why, cap);
     disk_turn_end(h);
 
     disk_ways_check_foreign(h);
     return err;
+}
+
+int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t cap)
+{
+    return claim(s, id, true, why, cap);
+}
+
+int disk_host_claim_saved(struct disks *s, const struct vi_id *id, char *why, size_t cap)
+{
+    return claim(s, id, false, why, cap);
+}
+
+bool disk_host_true_copy(struct disks *s, const struct vi_id *id, struct disk_record *record,
+                         char path[DISK_PATH * 2])
+{
+    struct disk_host *h = (struct disk_host *)s;
+
+    pthread_mutex_lock(&h->lock);
+    const struct disk_seen *d = seen_of(h, id);
+    if (d)
+        *record = d->record;
+    pthread_mutex_unlock(&h->lock);
+
+    if ((!d && !disk_found_get(h, id, record)) || record->kind != DISK_TRUE)
+        return false;
+    disk_store_bytes(h->store, record, path);
+    return true;
 }

@@ -111,8 +111,8 @@ bool disk_store_has_foreign_loop(const struct disk_store *s, const struct vi_id 
  * and one at its home loses its device. */
 int disk_store_review(struct disk_store *s, const struct disk_record *r, bool copied, char *why,
                       size_t cap);
-int disk_store_start(struct disk_store *s, const struct disk_record *r, bool copied, char *why,
-                     size_t cap);
+int disk_store_start(struct disk_store *s, const struct disk_record *r, bool copied, bool boots,
+                     char *why, size_t cap);
 void disk_store_rest(struct disk_store *s, const struct disk_record *r, bool keeps_device);
 
 /* Makes or updates the record of a true copy that a guest uses directly. */

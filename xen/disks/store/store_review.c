@@ -122,8 +122,8 @@ static bool has_other_size(const struct disk_store *s, const struct disk_record 
     return disk_is_at_home(r) && sectors - r->sectors > HOME_ROUNDED_MOST;
 }
 
-int disk_store_start(struct disk_store *s, const struct disk_record *r, bool copied, char *why,
-                     size_t cap)
+int disk_store_start(struct disk_store *s, const struct disk_record *r, bool copied, bool boots,
+                     char *why, size_t cap)
 {
     const struct disk_place at = disk_store_outside(s, r);
 
@@ -132,7 +132,7 @@ int disk_store_start(struct disk_store *s, const struct disk_record *r, bool cop
 
     int err = disk_store_review(s, r, copied, why, cap);
     /* A guest that boots sees the cache, and flushes. */
-    if (!err && !disk_store_used(s, &r->id))
+    if (!err && boots && !disk_store_used(s, &r->id))
         (void)store_apply_caching(s, r, false);
     if (err || !at.path[0])
         return err;

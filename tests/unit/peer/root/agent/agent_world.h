@@ -203,6 +203,7 @@ static inline void start_agent(struct host *h)
         struct allowed allowed = {0};
         allowed_add(&allowed.image_dirs, h->dir);
         allowed_add(&allowed.disk_adopt, h->dir);
+        allowed_add(&allowed.disk_shared, "/nfs");
         struct agent_options o = {.run_dir = h->dir,
                                   .hypervisor = "simulated",
                                   .simulated_dir = h->sim,

@@ -2,7 +2,7 @@
 #include <linux/virtio_net.h>
 #include <string.h>
 
-#include "peer/root/agent/probe.h"
+#include "peer/root/agent/probe/probe.h"
 #include "peer/base/bytes.h"
 
 #define DISCARD 9 /* the UDP port whose service ignores what comes (RFC 863) */

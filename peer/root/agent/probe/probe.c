@@ -1,5 +1,5 @@
 /* Sends packets through the environments' bridges and sees whether they arrive. See probe.h. */
-#include "peer/root/agent/probe.h"
+#include "peer/root/agent/probe/probe.h"
 
 #include <net/if.h>
 #include <stdio.h>

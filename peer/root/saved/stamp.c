@@ -1,0 +1,66 @@
+/* See stamp.h. Stamps are stored, so what goes into them must not change. */
+#include "peer/root/saved/stamp.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "peer/base/bytes.h"
+#include "peer/base/fail.h"
+#include "peer/base/file.h"
+#include "xen/disks/host/host.h"
+#include "xen/disks/store/identity.h"
+#include "peer/root/saved/file.h"
+
+/* A guest counts on all writes that it has seen completed, also on those that it hasn't flushed. */
+static bool sync_disk(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    bool is_synced = fd >= 0 && !fsync(fd);
+
+    file_close(fd);
+    return is_synced;
+}
+
+static bool add_disk(struct vi_id *stamp, const struct disk_record *record, const char *path)
+{
+    const struct vi_id before = *stamp;
+    struct {
+        struct vi_id id, object, contents;
+        uint8_t generation[8], sectors[8];
+    } facts = {.id = record->id};
+
+    put_le(facts.generation, 8, record->generation);
+    put_le(facts.sectors, 8, record->sectors);
+    if (!identity_of(path, &facts.object) || !identity_of_contents(path, &facts.contents))
+        return false;
+
+    vi_id_hash(stamp, "violin saved guest's disk", &before, sizeof before, &facts, sizeof facts);
+    return true;
+}
+
+int saved_stamp(struct disks *disks, const struct hv_description *guest, enum stamp_moment moment,
+                struct vi_id *stamp, char *why)
+{
+    bool is_cached = false;
+
+    vi_id_hash(stamp, "violin saved guest", &guest->uuid, sizeof guest->uuid, "", 0);
+    for (const struct hv_disk *k = guest->disks; k < guest->disks + guest->n_disks; k++) {
+        struct disk_record record;
+        char path[DISK_PATH * 2];
+
+        if (k->kind != HV_DISK_MOVABLE)
+            continue;
+        if (!disks || !disk_host_true_copy(disks, &k->id, &record, path))
+            return vi_fail(VI_ESTATE, why, SAVED_WHY, "its disk %s isn't on this host", k->vdev);
+        if ((moment != STAMP_LATER && !sync_disk(path)) || !add_disk(stamp, &record, path))
+            return vi_fail(VI_EIO, why, SAVED_WHY, "its disk %s can't be read or synced: %s",
+                           k->vdev, strerror(errno));
+
+        /* QEMU writes its cached tables only when it closes the file. */
+        is_cached |= moment == STAMP_SUSPENDED && disk_is_qcow2(&record);
+    }
+    if (is_cached)
+        *stamp = (struct vi_id){0};
+    return 0;
+}
