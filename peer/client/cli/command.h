@@ -22,7 +22,7 @@ struct args {
     char **words;                  /* all of them, for a command that `takes_many` */
     bool anew, json, follow, force, why_doubted, card, by_name, strict, spread, check, wait,
         within_domain, disks, yes, salvage, spare, unmanaged, here, off, empty, all, operate,
-        whole_domain;
+        whole_domain, save;
     const char *after, *append, *bridge, *cpu, *deadline, *domain, *duration, *env, *guest, *guests,
         *head, *host, *interval, *kernel, *kind, *limit, *listen, *max_memory, *max_pause, *memory,
         *name, *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *packing,

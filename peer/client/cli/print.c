@@ -293,6 +293,9 @@ static char *format_field(const msgpack_object *row, const struct cli_field *f, 
     cli_format_value(value, f->format, out, cap);
     if (f->format == CLI_NAME && value && home)
         vi_text_add(out, cap, "@%s", cli_text_of(home));
+    if (!strcmp(f->key, "state") && cli_text_is(row, "state", "off") &&
+        cli_text_is(row, "status.reason", "saved"))
+        snprintf(out, cap, "saved"); /* to scripts, a saved guest is one that is off */
     return out;
 }
 

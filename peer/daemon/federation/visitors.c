@@ -15,7 +15,7 @@ static const struct visit_rule rules[] = {
     {"guest.show", VISIT_GUEST, RPC_READ, "guest", "guest", VISIT_PLAIN},
     {"explain", VISIT_GUEST, RPC_READ, "guest", "guest", VISIT_PLAIN},
     {"guest.start", VISIT_GUEST, RPC_OPERATE, "guest", "guest yes anywhere", VISIT_NEEDS_QUOTA},
-    {"guest.stop", VISIT_GUEST, RPC_OPERATE, "guest", "guest force", VISIT_PLAIN},
+    {"guest.stop", VISIT_GUEST, RPC_OPERATE, "guest", "guest force save", VISIT_PLAIN},
     {"guest.reboot", VISIT_GUEST, RPC_OPERATE, "guest", "guest", VISIT_PLAIN},
     {"guest.remove", VISIT_GUEST, RPC_OPERATE, "guest", "guest check", VISIT_NOTES_DISKS},
     {"guest.lock", VISIT_GUEST, RPC_OPERATE, "guest", "guest", VISIT_PLAIN},

@@ -17,6 +17,7 @@ struct owner_request *owner_request_new(struct daemon *d, struct rpc_call *call)
     *q = (struct owner_request){d, call, *(struct owner_session *)rpc_session(call),
                                 .entry = rpc_entry_of(call)};
     q->force = rpc_flag(call, "force");
+    q->save = rpc_flag(call, "save");
     return q;
 }
 
@@ -67,6 +68,9 @@ static const char *sentence_for(const char *method, int err)
     if (!strcmp(method, "guest.snapshot"))
         return "the snapshot can't be taken, perhaps because the host has no pool with space for "
                "it: ask the operator, who can see the reason";
+    if (stops && (err == VI_EREFUSED || err == VI_EUNSUPPORTED || err == VI_EFULL))
+        return "a guest can't be stopped or saved like that: see `show`, and ask the operator, who "
+               "can see the reason";
     if (stops || !strcmp(method, "guest.reboot"))
         return "a guest didn't shut down, migrates, or is out of reach: see `show`. `stop --force` "
                "cuts its power";
@@ -240,7 +244,7 @@ static void begin(struct owner_request *q, const uint64_t *guests)
                P_NUMBER_IF(q->run_time_s, "run_time_s", q->run_time_s),
                P_TEXT_IF(q->surplus_id[0], "surplus_id", q->surplus_id),
                P_TEXT_IF(q->snapshot[0], "snapshot", q->snapshot),
-               P_FLAG("force", q->force && rpc_takes(q->entry, "force")),
+               P_FLAG("force", q->force && rpc_takes(q->entry, "force")), P_FLAG("save", q->save),
                P_FLAG("anywhere", !strcmp(method, "guest.start")));
 
     const struct owned_operation o = {

@@ -15,6 +15,7 @@ export function stateOf(g) {
   if (g.old) return [g.absent ? "its host is absent" : "its host doesn't answer", g.absent ? "warn" : "quiet"];
   if (g.state === "migrating") return ["migrates", "info"];
   if (isLeftToXl(g)) return ["off, only `xl create` starts it", "quiet"];
+  if (g.state === "off" && g.status?.reason === "saved") return ["saved", "quiet"];
   if (g.state !== "running") return g.status?.reason === "crashed" ? [`${g.state}, has crashed`, "warn"] : [g.state, "quiet"];
   if (g.short_of) return [`lacks ${g.short_of}`, "warn"];
   if (g.protection) return g.protection.holds ? [`runs, protected by ${g.protection.standbys.join(", ")}`, "quiet"] : ["runs, not protected", "warn"];

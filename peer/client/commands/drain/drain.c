@@ -409,7 +409,8 @@ const struct cli_command cli_drain_commands[] = {
      .text = "`violin.service` does this by itself when the host shuts down. Use the command only "
              "where systemd doesn't run.\n"
              "The guests migrate to other hosts of the domain, even in mode `observe`. Those that "
-             "no other host takes in time power off, and start again with this host. Guests that "
+             "no other host takes in time are saved, or else power off, and start again with this "
+             "host. Guests that "
              "you made with `xl create` stay as they are, unless Violin has migrated them since.\n"
              "This host takes no guests until the peer is restarted. If it doesn't shut down after "
              "all, restart the peer, and use `violin env start` for the guests that Violin made.",

@@ -294,7 +294,8 @@ static int by_name(struct cli_client *c, const struct args *a, const char *metho
     snprintf(text, sizeof text, "%.100s is %s", a->arg[0], done);
     return run_and_show(c, a, method,
                         CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT_IF(a->n > 1, "nodes", nodes),
-                                   P_FLAG("force", a->force), P_RUN_TIME(&f)),
+                                   P_FLAG("force", a->force), P_FLAG("save", a->save),
+                                   P_RUN_TIME(&f)),
                         a->n > 1 ? NULL : text);
 }
 
@@ -305,7 +306,7 @@ static int do_start(struct cli_client *c, struct args *a)
 
 static int do_stop(struct cli_client *c, struct args *a)
 {
-    return by_name(c, a, "env.stop", "stopped");
+    return by_name(c, a, "env.stop", a->save ? "saved" : "stopped");
 }
 
 /* A host that has just started may not know of other hosts' guests yet. So an environment for which
@@ -446,7 +447,12 @@ static const struct cli_option start_options[] = {
               "any more."),
     {0}};
 static const struct cli_option stop_options[] = {
-    CLI_FLAG("force", 'F', force, "Destroy guests that do not power off within 60 s."), {0}};
+    CLI_FLAG("force", 'F', force,
+             "Destroy guests that do not power off within 60 s, and discard saved memory."),
+    CLI_FLAG("save", 0, save,
+             "Write their memory to files on their hosts, all at once, and end them without a "
+             "shutdown. `violin env start` lets them go on from there."),
+    {0}};
 static const struct cli_option remove_options[] = {
     CLI_FLAG("force", 'F', force,
              "Remove guests even if they run or have snapshots, and don't ask."),

@@ -107,6 +107,7 @@ static bool find_node(const struct cli_client *c, const char *guest, char env[CL
         g = cli_peek(&there, "guest.show", CLI_PARAM("guest", guest));
 
     bool is_found = g && cli_get(g, "node") && cli_text_is(g, "status.state", "off") &&
+                    !cli_text_is(g, "saved.by", "queue") &&
                     cli_get_text(g, "environment", env, CLI_TEXT_MAX) && starts_together(envs, env);
     if (is_found)
         snprintf(number, 8, "%.0f", cli_get_number(g, "node", 0));
@@ -159,7 +160,8 @@ static int do_stop(struct cli_client *c, struct args *a)
     msgpack_object r;
     int err;
 
-    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("force", a->force));
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("force", a->force),
+                                           P_FLAG("save", a->save));
     if ((err = cli_begin(c, "guest.stop", p, &r)))
         return err;
     cli_print_doubts(&r);
@@ -168,9 +170,13 @@ static int do_stop(struct cli_client *c, struct args *a)
     if ((err = cli_await(c, NULL, NULL, &r)) && !undecided)
         return cli_ended(c, err);
 
+    bool saved = !err && cli_get(&r, "saved");
     if (a->json)
-        printf("{\"state\":\"off\",\"forgotten\":%s%s%s}\n", forgotten ? "true" : "false",
-               undecided ? ",\"undecided\":true" : "", cli_changed_field(c));
+        printf("{\"state\":\"off\",\"forgotten\":%s%s%s%s}\n", forgotten ? "true" : "false",
+               undecided ? ",\"undecided\":true" : "", saved ? ",\"saved\":true" : "",
+               cli_changed_field(c));
+    else if (saved)
+        printf("%s is saved\n", a->arg[0]);
     else if (!err)
         printf("%s is off%s\n", a->arg[0],
                forgotten ? ". Violin doesn't keep it: `xl create` on its host starts it again"
@@ -237,7 +243,12 @@ static const struct cli_option start_options[] = {
     {0}};
 
 static const struct cli_option stop_options[] = {
-    CLI_FLAG("force", 'F', force, "Destroy it at once, as if its power were cut."), {0}};
+    CLI_FLAG("force", 'F', force,
+             "Destroy it at once, as if its power were cut, or discard its saved memory."),
+    CLI_FLAG("save", 0, save,
+             "Write its memory to a file on its host, and end it without a shutdown. `violin guest "
+             "start` lets it go on from there."),
+    {0}};
 
 static const struct cli_option forget_options[] = {CLI_YES, {0}};
 
@@ -273,7 +284,7 @@ const struct cli_command cli_guest_commands[] = {
      .waits = true,
      .finds = "guest",
      .args = "GUEST",
-     .what = "Start a guest that is off.",
+     .what = "Start a guest that is off, or restore a saved one.",
      .text = "It starts as it last ran, with the same disks and MAC addresses. If its host has too "
              "little memory or is being drained, or a rule forbids it there, it first migrates to "
              "the host with the most free memory.\n"
@@ -293,7 +304,7 @@ const struct cli_command cli_guest_commands[] = {
      .waits = true,
      .finds = "guest",
      .args = "GUEST",
-     .what = "Ask a guest to power off, and wait for it.",
+     .what = "Ask a guest to power off, or save it, and wait for that.",
      .text = "A guest that Violin has made or migrated stays off until `violin guest start`. Any "
              "other is started with `xl create`.",
      .options = stop_options,

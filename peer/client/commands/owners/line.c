@@ -26,6 +26,7 @@ const char owner_help[] =
     "  start [GUEST...]        start these guests, or all; with --run-time 2h, the\n"
     "                          nodes wait until they get whole CPUs\n"
     "  stop [GUEST...]         shut down; --force cuts the power if need be\n"
+    "  stop [GUEST...] --save  save their memory instead, which `start` restores\n"
     "  reboot [GUEST...]       reboot these guests, or else all in turn\n"
     "  queue                   see what your cluster waits for\n"
     "  explain                 see why it is slow\n"
@@ -103,6 +104,7 @@ static bool take_option(struct owner_line *l, struct reading *r, const char *wor
                    {"--remove", "-r", 1U << OWNER_SNAPSHOT, &l->remove, NULL},
                    {"--month", "", 1U << OWNER_USAGE, NULL, l->month},
                    {"--force", "-F", 1U << OWNER_STOP | 1U << OWNER_RESIZE, &l->force, NULL},
+                   {"--save", "", 1U << OWNER_STOP, &l->save, NULL},
                    {"--run-time", "", 1U << OWNER_START, NULL, l->run_time},
                    {"--csv", "", 1U << OWNER_USAGE, &l->csv, NULL},
                    {"--since", "", 1U << OWNER_USAGE, NULL, l->since},
@@ -147,6 +149,8 @@ static bool take_words(struct owner_line *l, const struct reading *r)
                       r->word[0]);
     if (r->misfit[l->verb])
         return refuse(l, "`%s` has no option `%s`", r->word[0], r->misfit[l->verb]);
+    if (l->save && l->force)
+        return refuse(l, "`--save` keeps the memory, and `--force` discards it: use only one");
 
     const char *const *arg = r->word + 1;
     unsigned n = r->n - 1;

@@ -34,7 +34,7 @@ struct owner_line {
     char arg[OWNER_ARGS][OWNER_WORD], env[OWNER_WORD], since[OWNER_WORD], until[OWNER_WORD];
     char month[OWNER_WORD], run_time[OWNER_WORD];
     unsigned n_args, guests;
-    bool json, csv, yes, force, remove;
+    bool json, csv, yes, force, save, remove;
     char why[200];
 };
 

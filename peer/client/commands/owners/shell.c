@@ -154,6 +154,7 @@ static int order(struct shell *s, const char *verb, const char *outcome)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT_IF(is_single, "guest", s->guest), P_TEXT_IF(!is_single, "name", s->env),
                    P_TEXT_IF(s->nodes[0], "nodes", s->nodes), P_FLAG("force", s->line.force),
+                   P_FLAG("save", s->line.save),
                    P_NUMBER_IF(*s->line.run_time && !is_single, "run_time_s", f.run_time_s));
     return conclude(s, operate(s, method, p), outcome);
 }
@@ -395,7 +396,8 @@ static int run_for(struct shell *s, const char *arg)
     switch (s->line.verb) {
     case OWNER_RESIZE: return resize(s, "");
     case OWNER_START: return (s->guest[0] ? order : order_all)(s, "start", "runs");
-    case OWNER_STOP: return (s->guest[0] ? order : order_all)(s, "stop", "is off");
+    case OWNER_STOP:
+        return (s->guest[0] ? order : order_all)(s, "stop", s->line.save ? "is saved" : "is off");
     case OWNER_REBOOT: return reboot_all(s);
     case OWNER_CONSOLE: return console(s);
     case OWNER_USAGE: return usage(s);
@@ -463,6 +465,8 @@ static int order_named(struct shell *s)
         snprintf(s->guest, sizeof s->guest, "%u guests", n);
 
     const char *outcome = starts ? (n > 1 ? "run" : "runs") : n > 1 ? "are off" : "is off";
+    if (s->line.save)
+        outcome = n > 1 ? "are saved" : "is saved";
     return worse(err, order(s, starts ? "start" : "stop", outcome));
 }
 
