@@ -139,6 +139,16 @@ static bool guest_runs(struct daemon *d, const char *name)
     return host_find_by_name(d, name, &g) && g.listed && g.listed->state != HV_SHUTDOWN;
 }
 
+static void describe_saved(struct daemon *d, const char *name, struct vi_writer *w)
+{
+    struct found_guest g;
+    if (!host_find_by_name(d, name, &g) || !g.kept)
+        return;
+
+    vi_write_uint(w, g.kept->is.saved.phase);
+    vi_write_uint(w, g.kept->is.saved.by);
+}
+
 static bool guest_is_off(struct daemon *d, const char *name)
 {
     struct found_guest g;
@@ -156,52 +166,53 @@ static void describe_mode(struct daemon *d, const char *unused, struct vi_writer
     vi_write_bool(w, host_paused(d));
 }
 
-const struct rpc_setter setters[] = {{.method = "env.create"},
-                                     {.method = "env.make"},
-                                     {.method = "env.remove"},
-                                     {"env.limit", "name", .describe = describe_limit},
-                                     {"env.migration", "name", .describe = describe_settings},
-                                     {"env.memory", "name", .describe = describe_settings},
-                                     {"env.lock", "name", .describe = describe_settings},
-                                     {"env.unlock", "name", .describe = describe_settings},
-                                     {"env.priority", "name", .describe = describe_settings},
-                                     {"env.rule", "name", .describe = describe_rules},
-                                     {"env.rule.remove", "name", .describe = describe_rules},
-                                     {"env.protect", "name", .describe = describe_protection},
-                                     {"env.unprotect", "name", .describe = describe_protection},
-                                     {"env.allow", "name", .describe = describe_domains},
-                                     {"env.receiver", "name", .describe = describe_domains},
-                                     {"env.grant", "name", .describe = describe_grant},
-                                     {"env.ungrant", "name", .describe = describe_grant},
-                                     {"env.replicate", "env", .describe = describe_replicas},
-                                     {"env.replicate.stop", "env", .describe = describe_replicas},
-                                     {.method = "env.replicate.remove"},
+const struct rpc_setter setters[] = {
+    {.method = "env.create"},
+    {.method = "env.make"},
+    {.method = "env.remove"},
+    {"env.limit", "name", .describe = describe_limit},
+    {"env.migration", "name", .describe = describe_settings},
+    {"env.memory", "name", .describe = describe_settings},
+    {"env.lock", "name", .describe = describe_settings},
+    {"env.unlock", "name", .describe = describe_settings},
+    {"env.priority", "name", .describe = describe_settings},
+    {"env.rule", "name", .describe = describe_rules},
+    {"env.rule.remove", "name", .describe = describe_rules},
+    {"env.protect", "name", .describe = describe_protection},
+    {"env.unprotect", "name", .describe = describe_protection},
+    {"env.allow", "name", .describe = describe_domains},
+    {"env.receiver", "name", .describe = describe_domains},
+    {"env.grant", "name", .describe = describe_grant},
+    {"env.ungrant", "name", .describe = describe_grant},
+    {"env.replicate", "env", .describe = describe_replicas},
+    {"env.replicate.stop", "env", .describe = describe_replicas},
+    {.method = "env.replicate.remove"},
 
-                                     {.method = "guest.create"},
-                                     {.method = "guest.remove"},
-                                     {.method = "guest.forget"},
-                                     {"guest.set", "guest", .describe = describe_guest},
-                                     {"guest.lock", "guest", .describe = describe_guest},
-                                     {"guest.unlock", "guest", .describe = describe_guest},
-                                     {"guest.rename", "guest", .describe = describe_guest},
-                                     {"guest.eject", "guest", .describe = describe_guest},
-                                     {"guest.start", "guest", .is_done_already = guest_runs},
-                                     {"guest.stop", "guest", .is_done_already = guest_is_off},
+    {.method = "guest.create"},
+    {.method = "guest.remove"},
+    {.method = "guest.forget"},
+    {"guest.set", "guest", .describe = describe_guest},
+    {"guest.lock", "guest", .describe = describe_guest},
+    {"guest.unlock", "guest", .describe = describe_guest},
+    {"guest.rename", "guest", .describe = describe_guest},
+    {"guest.eject", "guest", .describe = describe_guest},
+    {"guest.start", "guest", .is_done_already = guest_runs},
+    {"guest.stop", "guest", .describe = describe_saved, .is_done_already = guest_is_off},
 
-                                     {.method = "image.add"},
-                                     {.method = "image.remove"},
-                                     {.method = "disk.create"},
-                                     {.method = "disk.adopt"},
-                                     {.method = "disk.remove"},
-                                     {.method = "disk.move"},
-                                     {.method = "disk.attach"},
-                                     {.method = "disk.detach"},
+    {.method = "image.add"},
+    {.method = "image.remove"},
+    {.method = "disk.create"},
+    {.method = "disk.adopt"},
+    {.method = "disk.remove"},
+    {.method = "disk.move"},
+    {.method = "disk.attach"},
+    {.method = "disk.detach"},
 
-                                     {"mode.set", .describe = describe_mode},
-                                     {"mode.domain", .describe = describe_mode},
-                                     {"resume", .describe = describe_mode},
-                                     {.method = "pause"},    /* a repetition moves its end */
-                                     {.method = "delegate"}, /* the same */
-                                     {.method = "revoke"},
-                                     {.method = "unfederate"},
-                                     {.method = NULL}};
+    {"mode.set", .describe = describe_mode},
+    {"mode.domain", .describe = describe_mode},
+    {"resume", .describe = describe_mode},
+    {.method = "pause"},    /* a repetition moves its end */
+    {.method = "delegate"}, /* the same */
+    {.method = "revoke"},
+    {.method = "unfederate"},
+    {.method = NULL}};

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A host shuts down and starts again: Violin's guests migrate, or power off and start with the host; others are left alone."""
+"""A host shuts down and starts again: Violin's guests migrate, or are saved or power off and start with the host; others are left alone."""
 import os
 
 from harness import main, test
@@ -29,6 +29,10 @@ OURS = ["roamer", "web-1", "web-2"]
 def running(host):
     return sorted(words["name"] for words in (dict(w.split("=", 1) for w in g.split()) for g in host.sim("list").split(";") if g.strip())
                   if words["state"] == "running")
+
+
+def saved(host):
+    return sorted(g["name"] for g in host.json("guests", "--off") if g.get("saved", {}).get("by") == "shutdown")
 
 
 def told(host):
@@ -110,12 +114,24 @@ def they_migrate():
 
 
 @test
-def they_power_off():
-    """no other host is there: they power off, and run once each when their host is back"""
+def they_are_saved():
+    """no other host is there: they are saved, and restored when their host is back"""
     h1.stop()
     wait_for("host2 is alone", lambda: [m["name"] for m in h2.json("members") if m["state"] == "alive"] == ["host2"], 60)
     r = h2.violin("clear", "--within", "60s", timeout=90)
     assert "no guest of Violin runs on this host" in r.stdout and running(h2) == [], r
+    wait_for("all are saved", lambda: saved(h2) == OURS)
+    reboot(h2)
+    wait_for("all are back", lambda: running(h2) == OURS and not saved(h2), 120)
+
+
+@test
+def they_power_off():
+    """there is no space either: they power off, and run once each when their host is back"""
+    with open(os.path.join(h2.dir, "sim", "saved.space"), "w") as f:
+        f.write("0")
+    r = h2.violin("clear", "--within", "60s", timeout=90)
+    assert "no guest of Violin runs on this host" in r.stdout and running(h2) == saved(h2) == [], r
     reboot(h2)
     wait_for("all are back", lambda: running(h2) == OURS, 120)
     h1.start()

@@ -60,7 +60,7 @@ def small_guests_get_away():
     history = h1.violin("history").stdout
     assert (running(h1), running(h2)) == ([], SMALL), history
     assert "running guests go first" in history, history
-    reasons = [line for line in history.splitlines() if "is asked to power off" in line]
+    reasons = [line for line in history.splitlines() if re.search("is asked to power off|is being saved", line)]
     assert len(reasons) == len(LARGE), history
     assert all(re.search("gave way|too large|the time for migrations is over", line) for line in reasons), history
 

@@ -217,7 +217,7 @@ def one_host_goes():
 @fact
 @facts.needs(one_host_goes)
 def nobody_takes_them():
-    """both hosts shut down, one after the other: Violin's guests power off, and start where they were"""
+    """both hosts shut down, one after the other: Violin's guests are saved, and go on where they were"""
     for g in GUESTS:
         write(g, "newest")
     stop(h1)

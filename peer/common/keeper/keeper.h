@@ -75,8 +75,9 @@ enum keeper_op {
     KEEPER_OP_DISKS,
     KEEPER_OP_WIPE, /* removes those that are here */
     KEEPER_OP_SAVE,
-    KEEPER_OP_RESTORE,   /* takes the place of CREATE for a saved guest */
-    KEEPER_OP_FIND_SAVED /* VI_ENOTFOUND: the guest has no file */
+    KEEPER_OP_RESTORE, /* takes the place of CREATE for a saved guest */
+    /* VI_ENOTFOUND: the guest has no file. VI_EAGAIN: that is being written or read. */
+    KEEPER_OP_FIND_SAVED
 };
 
 enum keeper_effect_kind {
@@ -116,6 +117,7 @@ struct kept_guest {
         char failure[GUEST_WHY]; /* why its latest save has failed; "": it hasn't */
         vi_time since;           /* when the hypervisor was first asked for that save */
         struct vi_id job;        /* its environment's job that has last ordered a save or start */
+        bool is_beside_file; /* its paused domain has outlasted a restore that has left the file */
     } save;
 
     /* order.c */

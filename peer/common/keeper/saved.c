@@ -8,7 +8,7 @@
 #include "peer/common/keeper/internal.h"
 
 #define AGAIN     (1 * VI_SEC)
-#define BUSY_MOST VI_MIN /* that a running guest may be too busy to be saved */
+#define BUSY_MOST (90 * VI_SEC) /* that a running guest may be too busy to be saved */
 
 bool guest_is_being_saved(const struct guest_record *g)
 {
@@ -177,7 +177,9 @@ static void step_ordered(const struct step *s)
 static bool step_done(const struct step *s)
 {
     struct kept_guest *g = s->g;
+    bool is_left_over = g->save.is_beside_file;
 
+    g->save.is_beside_file = false;
     if (g->is.saved.fault && !g->why[0])
         say_fault(g);
     if (!s->view.here)
@@ -188,7 +190,10 @@ static bool step_done(const struct step *s)
                     g->is.name);
         enter(s->k, g, SAVE_NONE);
     } else if (s->view.paused || s->view.incoming) {
-        keeper_operate(s, KEEPER_OP_FIND_SAVED);
+        /* A restore that was cut off may have left half a domain. Any other is an operator's. */
+        bool is_ours = g->is.origin == ORIGIN_MADE || g->is.begun || g->starting;
+
+        keeper_operate(s, is_left_over && is_ours ? KEEPER_OP_DESTROY : KEEPER_OP_FIND_SAVED);
     }
     return true;
 }
@@ -246,6 +251,8 @@ static void file_sought(struct keeper *k, struct kept_guest *g, int err)
         enter(k, g, SAVE_NONE);
     } else if (err == VI_ENOTFOUND) { /* so its paused domain is a whole one */
         enter(k, g, SAVE_RESTORED);
+    } else {
+        g->save.is_beside_file = !err;
     }
 }
 
@@ -265,6 +272,7 @@ static void restore_refused(struct keeper *k, struct kept_guest *g, enum save_fa
     g->is.saved.by = SAVER_COMMAND;
     g->attended = g->cleared = false;
     say_fault(g);
+    keeper_tell(&(struct step){k, .g = g}, "%s stays off: %s", g->is.name, g->why);
     (void)keeper_off(k, g);
 }
 

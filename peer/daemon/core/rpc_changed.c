@@ -53,7 +53,7 @@ void rpc_note_before(struct rpc_before *out, struct daemon *d, const char *metho
 
 static bool has_changed(const struct rpc_before *before)
 {
-    if (!before->setter->describe)
+    if (!before->setter->describe || (before->setter->is_done_already && !before->was_done))
         return !before->was_done;
 
     struct vi_id state = state_of(before);

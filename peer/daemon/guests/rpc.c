@@ -420,11 +420,12 @@ static void save(struct daemon *d, struct rpc_call *call, const struct meant *m)
         answer(d, call, m);
 }
 
+/* False: the call has its error. */
 static bool discard(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
     if (!m->kept || m->kept->is.saved.phase == SAVE_NONE)
         return true;
-    if (!guests_may_begin(d, call, m, m->listed || m->kept->busy ? JOB_FORCED_STOP : JOB_STOP))
+    if (!guests_may_begin(d, call, m, JOB_FORCED_STOP))
         return false;
     if (keeper_discard(d->keeper, m->kept))
         return rpc_refuse(call, VI_EIO, "%s stays as it is: %s", m->name, store_error(d->store));

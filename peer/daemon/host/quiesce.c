@@ -92,7 +92,8 @@ static bool is_off(const struct quiesce *q)
 {
     const struct guest_status s = guest_status(q->d->keeper, &q->guest);
 
-    return s.view.known && !s.view.here && s.state != STATUS_REBOOTING;
+    return s.view.known && !s.view.here && s.state != STATUS_REBOOTING &&
+           !(s.kept && s.kept->is.saved.phase); /* its file systems are still mounted */
 }
 
 void quiesce_end(struct quiesce *q, void (*done)(void *arg, enum consistency is), void *arg)

@@ -56,7 +56,9 @@ static void stop(struct daemon *d, const struct env *e, const struct vi_id *gues
     grant_note_stop(d, e, guest);
 
     bool is_overdue = daemon_now() >= d->owners->watch[e->place].stop_at + SHUTDOWN_MOST;
-    const struct packed_params p = PACKED(P_UUID("guest", guest), P_NUMBER("force", is_overdue));
+    bool is_saved = guest_status(d->keeper, guest).reason == REASON_SAVED; /* and it stays so */
+    const struct packed_params p =
+        PACKED(P_UUID("guest", guest), P_NUMBER("force", is_overdue && !is_saved));
     rpc_run(owners_method(d, "guest.stop"), d, p.bytes, p.len, owners_ignore, NULL);
 }
 

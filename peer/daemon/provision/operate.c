@@ -97,6 +97,8 @@ static void on_levelled(void *arg)
     struct operation *o = arg;
     const struct kept_guest *g = o->kept ? keeper_find(o->d->keeper, &o->guest) : NULL;
     bool promised = !g || g->is.origin == ORIGIN_MADE || keeper_fails_over(g);
+    if (g && o->op == KEEPER_OP_RESTORE && g->is.saved.kb) /* so much must be free for it */
+        o->desc.target_kb = g->is.saved.kb < o->desc.max_kb ? g->is.saved.kb : o->desc.max_kb;
     envs_guard_newcomer(o->d, &o->desc);
     int err = host_create(o->d, &o->desc, o->op == KEEPER_OP_RESTORE, promised, on_created, o);
 
@@ -130,16 +132,12 @@ static int create(struct operation *o)
     return build(o);
 }
 
-static void on_files(void *arg, int err, const struct hv_saved *files, unsigned n,
-                     const struct hv_saving *host)
+/* A file that can't be restored is there all the same. */
+static void on_file_sought(void *arg, int err, const char *detail,
+                           const struct hv_description *desc)
 {
-    struct operation *o = arg;
-    bool is_there = false;
-
-    (void)host;
-    for (unsigned i = 0; !err && i < n; i++)
-        is_there |= vi_id_equal(&files[i].uuid, &o->guest);
-    ended(o, err ? VI_EIO : is_there ? 0 : VI_ENOTFOUND, "");
+    (void)desc;
+    ended(arg, err == VI_EPROTO || err == VI_EEXPIRED || err == VI_ESTATE ? 0 : err, detail);
 }
 
 static int begin(struct operation *o)
@@ -150,7 +148,7 @@ static int begin(struct operation *o)
     case KEEPER_OP_CREATE:
     case KEEPER_OP_RESTORE: return create(o);
     case KEEPER_OP_SAVE: return h->ops->save(h, o->domid, &o->guest, on_done, o);
-    case KEEPER_OP_FIND_SAVED: return h->ops->list_saved(h, on_files, o);
+    case KEEPER_OP_FIND_SAVED: return h->ops->describe_saved(h, &o->guest, on_file_sought, o);
     case KEEPER_OP_RUN: return h->ops->unpause(h, o->domid, &o->guest, on_done, o);
     case KEEPER_OP_SHUTDOWN: return h->ops->shutdown(h, o->domid, &o->guest, on_done, o);
     case KEEPER_OP_DESTROY: return h->ops->destroy(h, o->domid, &o->guest, on_done, o);

@@ -8,7 +8,7 @@
 #define STEPS 60 /* of 250 ms: more than any of these takes */
 
 enum domain { NO_DOMAIN, RUNS, SUSPENDED, PAUSED };
-enum upset { RESTART, POWER_CUT, FULL_STORE, UPSETS };
+enum upset { RESTART, POWER_CUT, FULL_STORE, AGENT_DIES, UPSETS };
 
 static const struct vi_id self = {{1}}, uuid = {{2}};
 
@@ -106,6 +106,16 @@ static void cut_power(void)
     restart();
 }
 
+/* The next agent finishes or undoes a save, and leaves a paused domain alone. */
+static void kill_agent(void)
+{
+    if (w.domain == SUSPENDED)
+        w.domain = w.has_file ? NO_DOMAIN : RUNS;
+    if (w.op_steps && w.daemon_waits)
+        keeper_done(w.k, w.now, &uuid, w.op, VI_ECANCELED, "");
+    w.op_steps = 0;
+}
+
 static int save_step(bool is_last)
 {
     w.has_file = !w.save_err && w.op_steps < 2;
@@ -127,10 +137,10 @@ static int restore_step(bool is_last)
 
 static int at_once(enum keeper_op op)
 {
-    if (op == KEEPER_OP_FIND_SAVED)
-        return w.has_file ? 0 : VI_ENOTFOUND;
     if (w.op_steps)
         return VI_EAGAIN;
+    if (op == KEEPER_OP_FIND_SAVED)
+        return w.has_file ? 0 : VI_ENOTFOUND;
 
     /* Neither may a guest boot beside its file, nor run before all of it is read. */
     assert_false((op == KEEPER_OP_CREATE || op == KEEPER_OP_RUN) && w.has_file);
@@ -190,6 +200,8 @@ static void steps_with(enum upset what, unsigned at)
     w.store_is_full = what == FULL_STORE;
     if (what == POWER_CUT)
         cut_power();
+    if (what == AGENT_DIES)
+        kill_agent();
     if (what == RESTART) {
         restart();
         step_after_restart();
@@ -262,15 +274,17 @@ static void a_save_is_finished_or_the_guest_boots(void **state)
     for (enum guest_origin origin = ORIGIN_MADE; origin <= ORIGIN_MIGRATED; origin++)
         for (enum upset what = 0; what < UPSETS; what++)
             for (unsigned at = 0; at < 8; at++) {
-                bool is_lost = what == POWER_CUT && at < 3; /* before the file was complete */
+                bool has_file = at >= 3;
 
                 begin(origin);
                 save(SAVER_COMMAND);
                 steps_with(what, at);
                 cut_power();
                 steps(STEPS);
-                if (is_lost)
+                if (what == POWER_CUT && !has_file)
                     assert_runs(0, 2);
+                else if (what == AGENT_DIES && at && !has_file)
+                    assert_runs(0, 1);
                 else
                     assert_saved();
             }
