@@ -122,7 +122,10 @@ def they_are_saved():
     assert "no guest of Violin runs on this host" in r.stdout and running(h2) == [], r
     wait_for("all are saved", lambda: saved(h2) == OURS)
     reboot(h2)
+    h1.start()
     wait_for("all are back", lambda: running(h2) == OURS and not saved(h2), 120)
+    h1.stop()
+    wait_for("host2 is alone", lambda: [m["name"] for m in h2.json("members") if m["state"] == "alive"] == ["host2"], 60)
 
 
 @test

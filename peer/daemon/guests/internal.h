@@ -102,6 +102,13 @@ bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g
 /* remove.c */
 void guests_forget_and_answer(struct daemon *d, struct rpc_call *call, struct kept_guest *g);
 
+/* saved.c. After false, the call has its error. */
+/* Adds the fields `saved` or `why_not_saved` to an answer, if they apply. */
+void guests_write_saved(struct daemon *d, struct vi_writer *w, const struct kept_guest *g);
+bool guests_save(struct daemon *d, struct rpc_call *call, const struct meant *m);
+/* Gives up the guest's saved memory, if it has any. */
+bool guests_discard(struct daemon *d, struct rpc_call *call, const struct meant *m);
+
 /* set.c */
 extern const char *const guests_action_names[HV_ACT_PRESERVE + 1];
 

@@ -114,23 +114,6 @@ static bool was_ordered_off(const struct kept_guest *g)
            (g->is.origin == ORIGIN_MADE || g->watch.stopped || g->watch.stays_stopped);
 }
 
-static void write_saved(struct daemon *d, struct vi_writer *w, const struct kept_guest *g)
-{
-    const struct hv_saved *file = host_saved_file(d, &g->is.uuid);
-
-    if (g->is.saved.phase == SAVE_NONE)
-        put_text_if_any(w, "why_not_saved", g->save.failure);
-    if (!guest_is_saved(&g->is))
-        return;
-
-    put_map(w, "saved");
-    put_text_if_any(w, "by", guest_saver_name(g->is.saved.by));
-    put_number(w, "memory_mib", MIB(g->is.saved.kb));
-    if (file)
-        put_number(w, "file_mib", MIB(file->file_bytes / 1024));
-    vi_close(w);
-}
-
 static void write_fields(struct daemon *d, struct vi_writer *w, const struct meant *m)
 {
     const struct kept_guest *g = m->listed ? m->kept : m->record;
@@ -169,7 +152,7 @@ static void write_fields(struct daemon *d, struct vi_writer *w, const struct mea
     put_flag(w, "stopped", g && !m->listed && was_ordered_off(g));
     put_flag(w, "unconfirmed", host_stop_is_unconfirmed(d, uuid));
     if (g)
-        write_saved(d, w, g);
+        guests_write_saved(d, w, g);
     if (g && g->why[0])
         put_text(w, "why_off", g->why);
 }
@@ -402,40 +385,6 @@ static bool is_being_described(const struct meant *m)
     return age >= 0 && age < DESCRIBING_MOST; /* the clock may have been set back */
 }
 
-/* A guest of `xl` becomes Violin's first, since only a record can say that it is saved. */
-static void save(struct daemon *d, struct rpc_call *call, const struct meant *m)
-{
-    char why[JOB_WHY] = "";
-
-    if (!m->kept || !m->kept->is.len) {
-        if (guests_may_be_asked(d, call, m, JOB_STOP, "save"))
-            guests_take_in(d, call, m);
-        return;
-    }
-
-    int err = host_save(d, &m->kept->is.uuid, SAVER_COMMAND, why, sizeof why);
-    if (err)
-        rpc_error(call, err, "%s isn't saved: %s", m->name, why);
-    else
-        answer(d, call, m);
-}
-
-/* False: the call has its error. */
-static bool discard(struct daemon *d, struct rpc_call *call, const struct meant *m)
-{
-    if (!m->kept || m->kept->is.saved.phase == SAVE_NONE)
-        return true;
-    if (!guests_may_begin(d, call, m, JOB_FORCED_STOP))
-        return false;
-    if (keeper_discard(d->keeper, m->kept))
-        return rpc_refuse(call, VI_EIO, "%s stays as it is: %s", m->name, store_error(d->store));
-
-    daemon_record(d, EVENT_OF_GUEST, m->name, "the saved memory of %s is discarded by an order",
-                  m->name);
-    host_saved_changed(d);
-    return true;
-}
-
 void guests_do_stop(struct daemon *d, struct rpc_call *call)
 {
     bool force = rpc_flag(call, "force"), saves = rpc_flag(call, "save");
@@ -444,10 +393,11 @@ void guests_do_stop(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_EINVAL, HOST_SAVE_OR_FORCE);
         return;
     }
-    if (!guests_find(d, call, &m) || (force && !discard(d, call, &m)))
+    if (!guests_find(d, call, &m) || (force && !guests_discard(d, call, &m)))
         return;
     if (saves && (m.listed || m.kept->is.saved.phase != SAVE_NONE)) {
-        save(d, call, &m);
+        if (guests_save(d, call, &m))
+            answer(d, call, &m);
         return;
     }
 
