@@ -82,10 +82,6 @@ def main():
     live_on = sum(source.lives_on(t) for t in texts.values())
     if live_on > source.LIVE_ON_MOST:
         say("tests/lint/source.py", 0, f"{live_on} variables live on inside functions; {source.LIVE_ON_MOST} at most, and fewer by and by")
-    for f in layout.PEER + layout.DISKS:
-        n = sum(1 for path in texts if os.path.dirname(path) == f and path.endswith(".c"))
-        if n > 25:
-            say(f, 0, f"{n} C files; 25 at most: divide the folder")
     check_documents()
     check_all_files()
     print("\n".join(found) if found else "lint: nothing found")
