@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "peer/daemon/handover/saved.h"
 #include "policy/handover/internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -30,6 +31,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         goto out;
     (void)handover_offer_decode(&offer, &ev.id, data + 1, size - 1);
     (void)handover_guest_decode(&guest, data + 1, size - 1);
+    guest.saved_len = size - 1 < sizeof guest.saved ? size - 1 : sizeof guest.saved;
+    memcpy(guest.saved, data + 1, guest.saved_len);
+    (void)handover_saved_decode(&guest, &(struct offered_file){0});
     ev.guest = &guest;
     memset(&guest, 0, sizeof guest);
     if (data[0] & 2) { /* one whose disk moves with it */

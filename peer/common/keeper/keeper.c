@@ -350,7 +350,12 @@ int keeper_arrived_off(struct keeper *k, vi_time wall, const struct guest_record
     if (!g)
         return VI_EFULL;
 
-    g->is.want = start ? WANT_RUN : WANT_STOP;
+    if (guest_is_saved(&g->is) && start)
+        g->is.saved.by = SAVER_NONE;
+    else if (guest_is_saved(&g->is) && !guest_awaits_turn(&g->is))
+        g->is.saved.by = SAVER_COMMAND;
+
+    g->is.want = start || guest_awaits_turn(&g->is) ? WANT_RUN : WANT_STOP;
     g->starting = g->attended = g->was_off = start;
     g->ordered = start && come->origin == ORIGIN_MIGRATED;
     g->watch.moves_off = true;

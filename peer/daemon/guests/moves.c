@@ -8,7 +8,9 @@
 #include "xen/storage_id.h"
 #include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/started.h"
+#include "peer/common/keeper/saved.h"
 #include "peer/daemon/apart/apart.h"
+#include "peer/daemon/handover/saved.h"
 
 struct guest_record guests_made_record(const struct hv_description *desc,
                                        const struct handover_disk *disks, unsigned n)
@@ -91,7 +93,12 @@ static int take_in(struct daemon *d, const struct handover_guest *offered,
 {
     if (!offered->off)
         return keeper_arrived(d->keeper, vi_clock_wall(), r, came);
-    return keeper_arrived_off(d->keeper, vi_clock_wall(), r,
+
+    struct guest_record off = *r;
+    struct offered_file saved;
+    (void)handover_saved_decode(offered, &saved); /* it was admitted, so all zeros mean unsaved */
+    off.saved = saved.state;
+    return keeper_arrived_off(d->keeper, vi_clock_wall(), &off,
                               came && offered->off == HANDOVER_STARTS);
 }
 
@@ -219,6 +226,8 @@ void guests_stayed(struct daemon *d, const struct handover_guest *offered)
         bool was_stopped = g->watch.stopped; /* by force, while the migration was undecided */
 
         keep(d, offered, false);
+        if (was_stopped)
+            (void)keeper_discard(d->keeper, g);
         if (was_stopped && g->is.want == WANT_RUN)
             (void)keeper_off(d->keeper, g);
     }

@@ -14,6 +14,8 @@
 #include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/settings.h"
 #include "peer/daemon/envs/tenants.h"
+#include "peer/daemon/handover/saved.h"
+#include "peer/daemon/host/saved.h"
 
 #define ADMIT_AGAIN (50 * VI_MSEC)
 #define TRIAL_KEPT  (5 * VI_SEC) /* after its latest question */
@@ -28,7 +30,7 @@ struct admission {
     struct daemon *d;
     struct vi_id id, peer;
     struct trial *trial; /* NULL: it is a handover's */
-    bool off;
+    bool off;            /* and not saved */
     struct hv_description description;
     struct vi_id bases[HANDOVER_DISKS];
 };
@@ -121,6 +123,20 @@ static int judge_edit(const struct admission *w, char why[HANDOVER_WHY])
     return VI_EUNSUPPORTED;
 }
 
+static int judge_file(struct daemon *d, const struct handover_guest *guest, char why[HANDOVER_WHY])
+{
+    struct offered_file saved;
+    int err = handover_saved_decode(guest, &saved);
+
+    if (err == VI_ENOTFOUND)
+        return 0;
+    if (err)
+        return vi_fail(VI_EREFUSED, why, HANDOVER_WHY, "the description of its file can't be read");
+    if (host_saving(d)->save_kb_s && saved.file.file_bytes > host_saving(d)->free_bytes)
+        return vi_fail(VI_EFULL, why, HANDOVER_WHY, "it lacks the space for the saved memory");
+    return 0;
+}
+
 static uint64_t sectors_of(const struct handover_guest *g)
 {
     uint64_t sectors = 0;
@@ -146,6 +162,8 @@ static void judge(struct admission *w, const struct handover_guest *guest, vi_ti
     if (!net_is_member(d, peer) || !guest_is_hosts_own(guest->options))
         envs_note_home(d, &w->description);
     err = judge_edit(w, why);
+    if (!err)
+        err = judge_file(d, guest, why);
     if (!err)
         err = envs_check_exposure(d, &w->description, EXPOSES_LAN, why, sizeof why);
     if (!err)
@@ -174,7 +192,13 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
         return;
     }
 
-    *w = (struct admission){d, *id, *peer, .off = guest->off != HANDOVER_LIVE};
+    /* An attempt that has failed may have left a file, which would be in this one's way. */
+    const struct kept_guest *kept = keeper_find(d->keeper, &guest->uuid);
+    struct hypervisor *h = host_hypervisor(d);
+    if (guest->saved_len && !(kept && guest_is_kept(&kept->is)))
+        (void)h->ops->discard_saved(h, &guest->uuid, hv_ignore, NULL);
+
+    *w = (struct admission){d, *id, *peer, .off = !handover_has_memory(guest)};
     judge(w, guest, offered);
 }
 

@@ -17,6 +17,8 @@
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/daemon/envs/tenants.h"
+#include "peer/daemon/handover/saved.h"
+#include "peer/daemon/host/saved.h"
 #include "peer/daemon/images/images.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "xen/stream/pages.h"
@@ -270,7 +272,8 @@ static int start_stream(struct daemon *d, const struct handover_effect *fx, int 
         return VI_ENOMEM;
     }
     t->peer = fx->peer;
-    handover_rounds_begin(d, t, fx, fd);
+    if (!fx->guest->off)
+        handover_rounds_begin(d, t, fx, fd);
     t->dial = net_dial(d, &fx->peer, fx->id.b, VI_ID_SIZE, fd,
                        (uint64_t)d->cfg.migration_bandwidth * 1024, on_stream_done, w, why, cap);
     if (!t->dial) {
@@ -296,6 +299,14 @@ static void on_suspended(void *arg, int err, const char *detail)
     hv_ended(w, err, err && t && t->unopened[0] ? t->unopened : detail);
 }
 
+static void on_sent_saved(void *arg, int err, const char *detail)
+{
+    struct waiting *w = arg;
+    const struct transit *t = transit_of(w->d, &w->id, false);
+
+    hv_ended(w, err, err && t && t->unopened[0] ? t->unopened : detail);
+}
+
 static void do_suspend(struct daemon *d, const struct handover_effect *fx, struct waiting *w)
 {
     char why[HANDOVER_WHY] = "";
@@ -314,8 +325,10 @@ static void do_suspend(struct daemon *d, const struct handover_effect *fx, struc
         hv_ended(w, err, why);
         return;
     }
-    err = host_hypervisor(d)->ops->suspend(host_hypervisor(d), fx->domid, &fx->guest->uuid, sv[0],
-                                           on_suspended, w);
+
+    struct hypervisor *h = host_hypervisor(d);
+    err = fx->guest->off ? h->ops->send_saved(h, &w->guest, sv[0], on_sent_saved, w)
+                         : h->ops->suspend(h, fx->domid, &w->guest, sv[0], on_suspended, w);
     if (err)
         hv_ended(w, err, "this host's hypervisor can't be reached");
 }
@@ -336,8 +349,26 @@ static void do_restore(struct daemon *d, const struct handover_effect *fx, struc
     t->fd = -1;
     handover_allot(d, &w->description, fx->guest, &fx->peer);
     envs_guard_newcomer(d, &w->description);
-    err = host_hypervisor(d)->ops->restore(host_hypervisor(d), &w->description, fd, on_restored, w);
+
+    struct hypervisor *h = host_hypervisor(d);
+    struct offered_file saved;
+    err = handover_saved_decode(fx->guest, &saved)
+              ? h->ops->restore(h, &w->description, fd, on_restored, w)
+              : h->ops->store_saved(h, &w->description, &saved.file, fd, on_hv_done, w);
     if (err)
+        hv_ended(w, err, "this host's hypervisor can't be reached");
+}
+
+/* The disks are the true ones by now, so a saved guest's file can be tied to them. */
+static void do_keep(struct daemon *d, const struct handover_effect *fx, struct waiting *w)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    bool has_come = fx->role == HANDOVER_DESTINATION;
+    int err = d->streams->hooks->store(d, fx->guest, has_come);
+
+    if (err || !has_come || !fx->guest->saved_len)
+        hv_ended(w, err, "its record can't be written");
+    else if ((err = h->ops->own_saved(h, &w->guest, on_hv_done, w)))
         hv_ended(w, err, "this host's hypervisor can't be reached");
 }
 
@@ -375,10 +406,7 @@ static void do_hv(struct daemon *d, const struct handover_effect *fx)
         err = host_hypervisor(d)->ops->destroy(host_hypervisor(d), fx->domid, &w->guest,
                                                on_destroyed, w);
         break;
-    case HANDOVER_OP_KEEP:
-        err = d->streams->hooks->store(d, fx->guest, fx->role == HANDOVER_DESTINATION);
-        hv_ended(w, err, "its record can't be written");
-        return;
+    case HANDOVER_OP_KEEP: do_keep(d, fx, w); return;
     default: handover_disk_do(d, fx, on_hv_done, w); return;
     }
     if (err)
@@ -496,6 +524,8 @@ static void over(struct daemon *d, const struct handover_effect *fx)
 {
     struct transit *t = transit_of(d, &fx->id, false);
     handover_disk_end(d, &fx->id);
+    if (fx->guest->saved_len)
+        host_saved_changed(d); /* one of the two files is waste now */
     if (fx->role == HANDOVER_DESTINATION)
         prepare(d, fx, false);
     else
@@ -692,35 +722,6 @@ void handover_drop_peer(struct daemon *d, const struct vi_id *peer)
     for (unsigned i = 0; i < HANDOVERS_MAX; i++)
         if (d->streams->transits[i].dial && vi_id_equal(&d->streams->transits[i].peer, peer))
             net_dial_cancel(d->streams->transits[i].dial);
-}
-
-/* Has the handover passed the point from which neither host can end it alone? */
-static bool is_owed(const struct handover_view *v)
-{
-    if (v->role == HANDOVER_SOURCE)
-        return v->state == HANDOVER_SOURCE_GO || v->state == HANDOVER_SOURCE_DESTROYING ||
-               v->state == HANDOVER_SOURCE_ABORTING;
-    return v->state >= HANDOVER_DEST_RESTORED && v->state != HANDOVER_DEST_DONE;
-}
-
-bool handover_owes(const struct daemon *d, const struct vi_id *peer)
-{
-    struct handover_view v;
-    unsigned pos = 0;
-    while (d->handovers && handover_next(d->handovers, &pos, &v))
-        if (!v.over && vi_id_equal(&v.peer, peer) && is_owed(&v))
-            return true;
-    return false;
-}
-
-bool handover_may_be_asked_by(const struct daemon *d, const struct vi_id *peer)
-{
-    struct handover_view v;
-
-    for (unsigned pos = 0; d->handovers && handover_next(d->handovers, &pos, &v);)
-        if (v.state == HANDOVER_SOURCE_ABORTED && vi_id_equal(&v.peer, peer))
-            return true;
-    return handover_owes(d, peer);
 }
 
 /* ---- after a restart ---- */

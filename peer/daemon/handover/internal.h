@@ -209,10 +209,11 @@ void handover_end_beginning(struct daemon *d, const struct vi_id *guest, const c
 bool handover_is_superseded(const struct daemon *d, const struct handover_effect *ended);
 
 /* off.c */
-/* Fills in all of the offer but its disks, and `desc`. Returns 0, or an error with a static
- * sentence in *why. */
+/* Fills in all of the offer but its disks, and `desc`. `saved` is the description in the guest's
+ * file, or NULL if it has none. Returns 0, or an error with a static sentence in *why. */
 int handover_off_offer(struct daemon *d, const struct vi_id *guest, enum handover_off off,
-                       struct handover_guest *g, struct hv_description *desc, const char **why);
+                       const struct hv_description *saved, struct handover_guest *g,
+                       struct hv_description *desc, const char **why);
 /* Does that domain have a disk which migrates with the guest? */
 bool handover_uses_disk(const struct hv_guest *listed, const struct handover_guest *g);
 /* Looks at a new list of guests, and gives up the migrations of those that aren't off any more. */

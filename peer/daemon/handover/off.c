@@ -1,11 +1,13 @@
 /* At the source: what is offered of a guest that is off, and the watch that it stays so. Its record
- * takes the place of the hypervisor's description. */
+ * takes the place of the hypervisor's description, unless it is saved. */
 #include "peer/daemon/handover/internal.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/handover/saved.h"
+#include "peer/daemon/host/saved.h"
 #include "xen/storage_id.h"
 
 static const char *obstacle_in(struct daemon *d, const struct hv_description *desc)
@@ -28,14 +30,35 @@ static const char *obstacle_in(struct daemon *d, const struct hv_description *de
 const char *handover_off_obstacle(struct daemon *d, const struct guest_record *g)
 {
     struct hv_description desc;
-    if (g->saved.phase != SAVE_NONE)
-        return "it is saved, and its memory would be lost";
+    if (g->saved.fault != SAVE_INTACT)
+        return "its saved memory can't be restored: discard that with `violin guest stop --force`";
     return guest_described(g, &desc) ? obstacle_in(d, &desc)
                                      : "Violin doesn't know what it is made of";
 }
 
+/* Only the record knows a saved guest's environments, and the memory that it boots with. */
+static int offer_saved(struct daemon *d, const struct kept_guest *kept,
+                       const struct hv_description *saved, struct handover_guest *g,
+                       struct hv_description *desc)
+{
+    const struct hv_saved *file = host_saved_file(d, &g->uuid);
+    const struct hv_description recorded = *desc;
+
+    *desc = *saved;
+    for (unsigned i = 0; i == 0 || i < desc->n_vifs; i++)
+        desc->vifs[i].environment = recorded.vifs[i].environment;
+    if (g->kb)
+        g->kb = file->memory_kb;
+    g->wanted_kb = saved->wanted_kb ? saved->wanted_kb : saved->target_kb;
+
+    d->streams->hooks->describe(d, &g->uuid, desc);
+    desc->boot_kb = desc->wanted_kb = 0; /* these travel beside the description */
+    return handover_saved_encode(g, &(struct offered_file){*file, kept->is.saved});
+}
+
 int handover_off_offer(struct daemon *d, const struct vi_id *guest, enum handover_off off,
-                       struct handover_guest *g, struct hv_description *desc, const char **why)
+                       const struct hv_description *saved, struct handover_guest *g,
+                       struct hv_description *desc, const char **why)
 {
     const struct kept_guest *kept = keeper_find(d->keeper, guest);
     *why = "the guest is gone, or isn't off any more";
@@ -44,6 +67,11 @@ int handover_off_offer(struct daemon *d, const struct vi_id *guest, enum handove
         return VI_ESTATE;
     if ((*why = handover_off_obstacle(d, &kept->is)))
         return VI_EUNSUPPORTED;
+
+    *why = "it has just been saved, or lost its saved memory: try again";
+    if (kept->is.saved.phase != (saved ? SAVE_DONE : SAVE_NONE) ||
+        (saved && !host_saved_file(d, guest)))
+        return VI_EAGAIN;
 
     *g = (struct handover_guest){.uuid = *guest,
                                  .env = desc->vifs[0].environment,
@@ -55,8 +83,11 @@ int handover_off_offer(struct daemon *d, const struct vi_id *guest, enum handove
         memcpy(g->macs[g->n_macs], desc->vifs[g->n_macs].mac, 6);
 
     desc->kept = kept->is.origin == ORIGIN_MADE;
-    int n = hv_description_encode(desc, g->description, sizeof g->description);
     *why = "its description is larger than an offer can hold";
+    if (saved && offer_saved(d, kept, saved, g, desc))
+        return VI_EFULL;
+
+    int n = hv_description_encode(desc, g->description, sizeof g->description);
     g->description_len = n > 0 ? (size_t)n : 0;
     return n > 0 ? 0 : n;
 }
@@ -87,7 +118,14 @@ void handover_off_watch(struct daemon *d)
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
         struct handover_event ev = {
             .kind = HANDOVER_EV_CANCEL, .id = v.id, .why = HANDOVER_WAS_STARTED};
-        if (!v.over && v.role == HANDOVER_SOURCE && v.guest->off && was_started(d, v.guest))
+        if (v.over || v.role != HANDOVER_SOURCE || !v.guest->off)
+            continue;
+
+        const struct kept_guest *g = keeper_find(d->keeper, &v.guest->uuid);
+        bool is_discarded = v.guest->saved_len && g && !guest_is_saved(&g->is);
+        if (is_discarded)
+            ev.why = "its saved memory was discarded";
+        if (is_discarded || was_started(d, v.guest))
             (void)handovers_step(d->handovers, daemon_now(), &ev);
     }
 }

@@ -168,6 +168,7 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
     put_flag(w, "other_host_absent", !v->over && handover_peer_is_absent(d, v));
     if (v->guest->off)
         put_bool(w, "off", true);
+    put_flag(w, "saved", v->guest->saved_len);
     if (bytes)
         put_uint(w, "bytes", bytes);
     if (source)

@@ -1,6 +1,6 @@
 /* Begins a migration: asks the hypervisor for the guest's description and the agent for its disks,
  * and then hands both to the core. A trial hands them to the destination instead. */
-#include "peer/daemon/handover/internal.h"
+#include "peer/daemon/handover/beginning.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,30 +16,7 @@
 #include "peer/daemon/handover/scans.h"
 #include "peer/daemon/host/gone.h"
 
-/* The bits of the answer to CALL_OFFERS. */
-#define HAS_POOL 0x08
-#define TRIES    0x80 /* Every host answers CALL_TRIAL, but a source may look for this bit first. */
-
 #define ANNOUNCE_EVERY (POLICY_CROWDS_FOR / 3)
-
-static const char too_many_questions[] =
-    "too many questions to other hosts are under way; try again soon";
-
-struct beginning {
-    LIST_ENTRY(beginning) link;
-    struct daemon *d;
-    struct vi_id guest, peer;
-    struct rpc_call *call;
-    char reason[POLICY_TEXT];
-    struct handover_wish wish;
-    enum handover_off off;
-    int unanswered;                 /* the error of CALL_OFFERS; 0: the destination has answered */
-    bool lacks_pool;                /* so it has said */
-    enum envmove_obstacle obstacle; /* what a trial's failure would be due to now */
-    bool given_up;   /* it is off the list, and only awaits the answers to its questions */
-    uint64_t own_kb; /* 0: as in the list of guests */
-    struct hv_description description;
-};
 
 static void give_up(struct beginning *b, int err, const char *why)
 {
@@ -57,7 +34,7 @@ static void end_trial(struct beginning *b, const struct trial_result *r)
     free(b);
 }
 
-static void not_begun(struct beginning *b, int err, const char *why)
+void beginning_fail(struct beginning *b, int err, const char *why)
 {
     if (b->wish.is_trial) {
         struct trial_result r = {.err = err};
@@ -75,11 +52,10 @@ static void not_begun(struct beginning *b, int err, const char *why)
 /* A command waits for a moment with fewer. */
 static void postpone_for_questions(struct beginning *b)
 {
-    not_begun(b, b->wish.is_trial ? VI_EFULL : VI_EAGAIN, too_many_questions);
+    beginning_fail(b, b->wish.is_trial ? VI_EFULL : VI_EAGAIN, TOO_MANY_QUESTIONS);
 }
 
-/* Asks the destination to admit a guest for which it has no free CPUs. */
-static void announce_crowding(struct daemon *d, const struct vi_id *peer)
+void handover_announce_crowding(struct daemon *d, const struct vi_id *peer)
 {
     uint8_t question[POLICY_PROBE];
     size_t len = policy_crowding_question(question);
@@ -103,12 +79,12 @@ void handover_crowding_turn(struct daemon *d, vi_time now)
     d->streams->next_crowding = 0;
     LIST_FOREACH (b, &d->streams->beginnings, link)
         if (b->wish.crowds)
-            announce_crowding(d, &b->peer);
+            handover_announce_crowding(d, &b->peer);
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
         const struct transit *t = handover_transit(d, &v.id);
 
         if (t && t->wish.crowds && !v.over && v.state == HANDOVER_SOURCE_OFFERED)
-            announce_crowding(d, &v.peer);
+            handover_announce_crowding(d, &v.peer);
     }
 }
 
@@ -249,7 +225,7 @@ static void set_demand(const struct beginning *b, struct handover_disk *k)
     struct disk_demand demand;
 
     disk_demand_read(k->wish, &demand);
-    if (b->off || b->description.type == HV_PV)
+    if ((b->off && !b->is_saved) || b->description.type == HV_PV)
         demand.has &= ~DISK_WRITE_THROUGH;
     if (b->wish.keeps_thin)
         demand.needs |= DISK_THIN;
@@ -350,8 +326,8 @@ static void hand_to_core(struct beginning *b, const struct handover_guest *guest
     int err;
 
     if (apart_bars_migration(b->d, &guest->env, &b->peer)) {
-        not_begun(b, VI_EREFUSED,
-                  "the two hosts are kept apart after a recovery: see `violin status`");
+        beginning_fail(b, VI_EREFUSED,
+                       "the two hosts are kept apart after a recovery: see `violin status`");
         return;
     }
     if (!hv_description_decode(&offered, guest->description, guest->description_len))
@@ -367,11 +343,11 @@ static void hand_to_core(struct beginning *b, const struct handover_guest *guest
     if (!err)
         err = handovers_step(b->d->handovers, daemon_now(), &ev);
     if (err)
-        not_begun(b, err,
-                  err == VI_EEXIST ? "it is migrating already"
-                  : err == VI_EINVAL
-                      ? "its description and its disks are more than an offer can hold"
-                      : vi_strerror(err));
+        beginning_fail(b, err,
+                       err == VI_EEXIST ? "it is migrating already"
+                       : err == VI_EINVAL
+                           ? "its description and its disks are more than an offer can hold"
+                           : vi_strerror(err));
     else
         begun(b, &ev.id);
 }
@@ -385,12 +361,12 @@ static void begin_handover(struct beginning *b)
     const char *why = disk_why;
     int n;
     if (!have || !envs_of_guest(b->d, have)) {
-        not_begun(b, VI_ENOTFOUND, "the guest is gone");
+        beginning_fail(b, VI_ENOTFOUND, "the guest is gone");
         return;
     }
     if (have->n_vifs && b->description.n_vifs > have->n_vifs) { /* newer than the list */
         host_look_again(b->d);
-        not_begun(b, VI_EAGAIN, "it has just got a network interface: try again in a moment");
+        beginning_fail(b, VI_EAGAIN, "it has just got a network interface: try again in a moment");
         return;
     }
     fill_guest(b->d, &guest, have, envs_of_guest(b->d, have));
@@ -398,7 +374,7 @@ static void begin_handover(struct beginning *b)
     if (n == 0)
         n = describe(b, &guest, &why);
     if (n < 0) {
-        not_begun(b, n, why);
+        beginning_fail(b, n, why);
         return;
     }
     guest.description_len = (size_t)n;
@@ -410,11 +386,13 @@ static void begin_off(struct beginning *b)
     struct handover_guest guest;
     char disk_why[HANDOVER_WHY];
     const char *why;
-    int err = handover_off_offer(b->d, &b->guest, b->off, &guest, &b->description, &why);
+    const struct hv_description saved = b->description;
+    int err = handover_off_offer(b->d, &b->guest, b->off, b->is_saved ? &saved : NULL, &guest,
+                                 &b->description, &why);
     if (err)
-        not_begun(b, err, why);
+        beginning_fail(b, err, why);
     else if ((err = offer_disks(b, &guest, disk_why, sizeof disk_why)))
-        not_begun(b, err, disk_why);
+        beginning_fail(b, err, disk_why);
     else
         hand_to_core(b, &guest);
 }
@@ -425,12 +403,12 @@ static void on_disks(void *arg, int err)
     if (b->given_up)
         free(b);
     else if (err)
-        not_begun(b, err, "disk management is not available on this host");
+        beginning_fail(b, err, "disk management is not available on this host");
     else
         (b->off ? begin_off : begin_handover)(b);
 }
 
-static void begin_with_disks(struct beginning *b)
+void beginning_list_disks(struct beginning *b)
 {
     bool disks = false;
     for (unsigned i = 0; i < b->description.n_disks; i++)
@@ -450,12 +428,12 @@ static void on_fits(void *arg, const struct places_fit *fit)
         snprintf(why, sizeof why, "it can't run on %s: %s", net_member_name(b->d, &b->peer),
                  fit->why);
         b->obstacle = ENVMOVE_OF_CPU;
-        not_begun(b, fit->err, why);
+        beginning_fail(b, fit->err, why);
         return;
     }
     if (fit->no_return[0] && !b->wish.ordered && !b->wish.is_one_way) {
         b->obstacle = ENVMOVE_OF_RETURN;
-        not_begun(b, VI_EUNSUPPORTED, fit->no_return);
+        beginning_fail(b, VI_EUNSUPPORTED, fit->no_return);
         return;
     }
     if (fit->no_return[0])
@@ -464,13 +442,19 @@ static void on_fits(void *arg, const struct places_fit *fit)
         memcpy(b->description.cpu_features, fit->features, sizeof fit->features);
     if (fit->cost[0])
         vi_text_add(b->reason, sizeof b->reason, "; %s", fit->cost);
-    begin_with_disks(b);
+    beginning_list_disks(b);
 }
 
-static void take_offers(struct beginning *b, int err, const uint8_t *body, size_t len)
+void beginning_take_offers(struct beginning *b, int err, const uint8_t *body, size_t len)
 {
     b->unanswered = err;
     b->lacks_pool = !err && !(len && body[0] & HAS_POOL);
+}
+
+void beginning_judge_cpu(struct beginning *b)
+{
+    if (places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b))
+        postpone_for_questions(b);
 }
 
 /* Silence or a refusal doesn't end the migration, because its offer is repeated for a while. */
@@ -483,9 +467,8 @@ static void on_offers(void *arg, int err, const uint8_t *body, size_t len)
         return;
     }
 
-    take_offers(b, err, body, len);
-    if (places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b))
-        postpone_for_questions(b);
+    beginning_take_offers(b, err, body, len);
+    beginning_judge_cpu(b);
 }
 
 static void on_writers(void *arg, const char *why)
@@ -493,7 +476,7 @@ static void on_writers(void *arg, const char *why)
     struct beginning *b = arg;
 
     if (why)
-        not_begun(b, VI_EREFUSED, why);
+        beginning_fail(b, VI_EREFUSED, why);
     else if (calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_OFFERS, (const uint8_t *)"", 0,
                        on_offers, b))
         postpone_for_questions(b);
@@ -505,8 +488,8 @@ static void ask_writers(struct beginning *b)
     if (!storage_count(desc->disks, desc->n_disks))
         on_writers(b, NULL);
     else if (!net_is_member(b->d, &b->peer))
-        not_begun(b, VI_EUNSUPPORTED,
-                  "it has a disk on shared storage, so it stays in this domain");
+        beginning_fail(b, VI_EUNSUPPORTED,
+                       "it has a disk on shared storage, so it stays in this domain");
     else if (shared_writers_ask(b->d, desc, on_writers, b))
         postpone_for_questions(b);
 }
@@ -524,7 +507,7 @@ static void on_listed(void *arg, int err, const struct hv_guest *guests, unsigne
 {
     struct beginning *b = arg;
     if (err) {
-        not_begun(b, err, "this host's hypervisor can't be reached");
+        beginning_fail(b, err, "this host's hypervisor can't be reached");
         return;
     }
 
@@ -532,7 +515,7 @@ static void on_listed(void *arg, int err, const struct hv_guest *guests, unsigne
         if (!vi_id_equal(&g->uuid, &b->guest))
             continue;
         if (is_paused_by_hand(b->d, g)) {
-            not_begun(b, VI_ESTATE, "it is paused: use `xl unpause` first");
+            beginning_fail(b, VI_ESTATE, "it is paused: use `xl unpause` first");
             return;
         }
         b->own_kb = g->own_kb;
@@ -544,7 +527,7 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
 {
     struct beginning *b = arg;
     if (err) {
-        not_begun(b, b->call ? host_retry_if_gone(err) : err, detail);
+        beginning_fail(b, b->call ? host_retry_if_gone(err) : err, detail);
         return;
     }
     b->description = *desc;
@@ -698,7 +681,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     snprintf(b->reason, sizeof b->reason, "%s", reason);
     b->obstacle = ENVMOVE_OF_GUEST;
     if (wish->crowds)
-        announce_crowding(d, peer);
+        handover_announce_crowding(d, peer);
     LIST_INSERT_HEAD(wish->is_trial ? &d->streams->tried : &d->streams->beginnings, b, link);
     err = host_hypervisor(d)->ops->describe(host_hypervisor(d), g->domid, guest, on_described, b);
     if (err) {
@@ -709,75 +692,10 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     return err;
 }
 
-/* ---- a guest that is off ---- */
-
 int handover_offers_answer(const struct daemon *d, uint8_t *out)
 {
-    out[0] = TRIES | (d->cfg.disk_pool[0] ? HAS_POOL : 0);
+    out[0] = TRIES | TAKES_SAVED | (d->cfg.disk_pool[0] ? HAS_POOL : 0);
     return 1;
-}
-
-static void on_offers_for_off(void *arg, int err, const uint8_t *body, size_t len)
-{
-    struct beginning *b = arg;
-    const char *host = net_member_name(b->d, &b->peer);
-    char why[HANDOVER_WHY];
-
-    take_offers(b, err, body, len);
-    if (!err) {
-        begin_with_disks(b);
-    } else if (err == VI_EREFUSED) { /* as just after its restart */
-        snprintf(why, sizeof why, "%s hasn't heard of this host's guests yet: try again", host);
-        not_begun(b, VI_EAGAIN, why);
-    } else {
-        snprintf(why, sizeof why, "%s %s", host, call_failure_text(err));
-        not_begun(b, err, why);
-    }
-}
-
-/* A guest that is off goes home, and a node also to where it is about to start. */
-static bool may_get_off(struct daemon *d, const struct kept_guest *g, const struct vi_id *peer,
-                        bool is_awaited)
-{
-    const struct env *e = envs_by_id(d, &g->is.env);
-    struct cert c;
-    return net_is_member(d, peer) ||
-           (e && net_foreign(d, peer, &c) &&
-            (!strcmp(c.domain, e->def.home) || (is_awaited && env_allows(&e->def, c.domain))));
-}
-
-int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
-                       enum handover_off off, const char *reason, const struct handover_wish *wish,
-                       char *why, size_t cap)
-{
-    int err = host_job_admit(d, job_for_guest(JOB_MIGRATE, guest), why, cap);
-    if (err)
-        return err;
-
-    const struct kept_guest *g = keeper_find(d->keeper, guest);
-    const char *against = !g || !host_recovered(d) ? "the guest is gone"
-                          : !may_get_off(d, g, peer, wish->is_awaited)
-                              ? "a guest that is off stays in this domain"
-                              : handover_off_obstacle(d, &g->is);
-    struct beginning *b = against ? NULL : malloc(sizeof *b);
-    if (!b) {
-        snprintf(why, cap, "%s", against ? against : "out of memory");
-        return against ? VI_ESTATE : VI_ENOMEM;
-    }
-
-    *b = (struct beginning){.d = d, .guest = *guest, .peer = *peer, .off = off, .wish = *wish};
-    snprintf(b->reason, sizeof b->reason, "%s", reason);
-    (void)guest_described(&g->is, &b->description);
-    if (wish->crowds)
-        announce_crowding(d, peer);
-    if (calls_ask(d->calls, daemon_now(), peer, CALL_OFFERS, (const uint8_t *)"", 0,
-                  on_offers_for_off, b)) {
-        snprintf(why, cap, "%s", too_many_questions);
-        free(b);
-        return VI_EAGAIN;
-    }
-    LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
-    return 0;
 }
 
 void handover_call_off(struct daemon *d, const struct vi_id *guest, bool even_ordered,

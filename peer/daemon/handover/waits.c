@@ -160,3 +160,32 @@ bool handover_in_downtime(const struct daemon *d)
     }
     return any;
 }
+
+/* Has the handover passed the point from which neither host can end it alone? */
+static bool is_owed(const struct handover_view *v)
+{
+    if (v->role == HANDOVER_SOURCE)
+        return v->state == HANDOVER_SOURCE_GO || v->state == HANDOVER_SOURCE_DESTROYING ||
+               v->state == HANDOVER_SOURCE_ABORTING;
+    return v->state >= HANDOVER_DEST_RESTORED && v->state != HANDOVER_DEST_DONE;
+}
+
+bool handover_owes(const struct daemon *d, const struct vi_id *peer)
+{
+    struct handover_view v;
+    unsigned pos = 0;
+    while (d->handovers && handover_next(d->handovers, &pos, &v))
+        if (!v.over && vi_id_equal(&v.peer, peer) && is_owed(&v))
+            return true;
+    return false;
+}
+
+bool handover_may_be_asked_by(const struct daemon *d, const struct vi_id *peer)
+{
+    struct handover_view v;
+
+    for (unsigned pos = 0; d->handovers && handover_next(d->handovers, &pos, &v);)
+        if (v.state == HANDOVER_SOURCE_ABORTED && vi_id_equal(&v.peer, peer))
+            return true;
+    return handover_owes(d, peer);
+}

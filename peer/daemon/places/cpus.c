@@ -20,6 +20,7 @@
 #include "peer/base/objections.h"
 #include "peer/base/text.h"
 #include "peer/common/keeper/record.h"
+#include "peer/daemon/host/saved.h"
 
 #define LOOK_EVERY (5 * VI_SEC)
 
@@ -438,11 +439,35 @@ static void judge(struct fitting *f, const struct hv_guest *g, const uint8_t *bo
             g->tsc_khz / 1e3, hv_tsc_unpack(tsc).khz / 1e3);
 }
 
+/* Fills in as much of a saved guest as its CPU is judged by. NULL: it isn't saved here. */
+static const struct hv_guest *saved_guest(struct daemon *d, const struct vi_id *uuid,
+                                          struct hv_guest *out)
+{
+    const struct hv_saved *file = host_saved_file(d, uuid);
+    const struct kept_guest *kept = keeper_find(d->keeper, uuid);
+    struct hv_description desc;
+    if (!file || !kept || !guest_described(&kept->is, &desc))
+        return NULL;
+
+    *out = (struct hv_guest){.uuid = *uuid,
+                             .type = desc.type,
+                             .visits = host_guest_home(d, uuid) != NULL,
+                             .n_vifs = 1,
+                             .cpu = file->cpu,
+                             .tsc_khz = file->tsc_khz};
+    vi_text_add(out->vifs[0].bridge, sizeof out->vifs[0].bridge, "%s",
+                ENV_BRIDGE_OF(&desc.vifs[0].environment));
+    return out;
+}
+
 static void on_fits(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct fitting *f = arg;
     struct places_fit fit = {.err = 0};
     const struct hv_guest *g = host_guest(f->d, &f->guest);
+    struct hv_guest saved;
+    if (!g)
+        g = saved_guest(f->d, &f->guest, &saved);
     if (g && !err)
         judge(f, g, body, len, &fit);
     f->then(f->arg, &fit);

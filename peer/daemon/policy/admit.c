@@ -9,6 +9,7 @@
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/ethernet/ethernet.h"
+#include "peer/daemon/handover/saved.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/queue/queue.h"
 #include "xen/storage_id.h"
@@ -71,6 +72,9 @@ static bool foreign_may(struct daemon *d, const struct handover_guest *g, const 
     if (fault)
         return vi_fail(false, why, HANDOVER_WHY, "%s", fault);
 
+    struct offered_file saved;
+    if (!handover_saved_decode(g, &saved)) /* its file may grow to that */
+        sectors = saved.file.stream_bytes / 512;
     for (unsigned i = 0; i < g->n_disks; i++)
         sectors += g->disks[i].sectors;
     return !strcmp(e->def.home, d->me.cert.domain) ||
