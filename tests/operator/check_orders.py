@@ -12,6 +12,7 @@ import full_site
 import large
 import namesakes
 import rightless
+import saving
 import shift
 import turns
 from plan import PLAN, SEED, number
@@ -25,11 +26,12 @@ SITES = number("SITES", 1)  # losses of the home, after those
 NAMESAKES = number("NAMESAKES", 30)  # commands for guests of one name in both domains, between those two
 TURNS = number("TURNS", 3)  # mishaps while jobs take turns, after the namesakes
 FULL = number("FULL", 2)  # shutdowns and drains among full hosts, after those jobs
+SAVING = number("SAVING", 25)  # rounds of commands around saved guests, after those
 RIGHTLESS = number("RIGHTLESS", 40)  # commands of a host without `operate`, after those
 LARGE = number("LARGE", 0)  # commands of the large profile, instead of all those
 EVERY_KIND_FROM = 1800
 VARIABLES = """HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS SITES NAMESAKES
-               MACHINES TURNS FULL RIGHTLESS LARGE""".split()
+               MACHINES TURNS FULL SAVING RIGHTLESS LARGE""".split()
 
 
 def operate(world):
@@ -47,6 +49,8 @@ def operate(world):
         turns.play(world, TURNS)
     if FULL:
         full_site.play(world, FULL)
+    if SAVING:
+        saving.play(world, SAVING)
     if RIGHTLESS:
         rightless.play(world, RIGHTLESS)
     lose_sites(world, SITES)
