@@ -34,8 +34,4 @@ void fencing_xen_close(struct fencing *f);
 
 /* That of a simulated hypervisor. It belongs to h, and only h's event loop may use it. */
 struct fencing *fencing_simulated(struct hypervisor *h);
-/* Its `domains`, for a simulator that has only the model. */
-struct sim_model;
-int sim_model_domains(struct sim_model *m, struct fencing_domain out[FENCING_DOMAINS_MAX]);
-
 #endif

@@ -6,12 +6,12 @@ A variant is one or more places in the sources changed, compiled alone and linke
 the test fails. A text that is not found exactly once means that the source has changed: the variant has to follow.
 
 A failure counts only if the control passes the same run: the unchanged sources, compiled and linked in the same way."""
-import functools, os, re, subprocess, sys
+import functools, glob, os, re, subprocess, sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("BUILD", os.path.join(ROOT, "build"))
 CC = os.environ.get("CC", "gcc").split()
-LIBS = "-lxenlight -lxenguest -lxenctrl -lxengnttab -lxentoollog -lxenstore -lsqlite3 -ljansson -lmnl -luv -lsodium -lIPSec_MB -lcrypto -lzstd -llz4 -lyaml -lz -lcmocka -lm -pthread".split()
+LIBS = "-lxenlight -lxenguest -lxenctrl -lxengnttab -lxentoollog -lxenstore -lsqlite3 -ljansson -lmnl -luv -lmicrohttpd -lsodium -lIPSec_MB -lcrypto -lzstd -llz4 -lyaml -lz -lcmocka -lm -pthread".split()
 LIBS += subprocess.run("pkg-config --libs msgpack 2>/dev/null || pkg-config --libs msgpack-c", shell=True, stdout=subprocess.PIPE, text=True,
                        check=True).stdout.split()
 SEEDS = os.environ.get("SEEDS", "400")
@@ -159,9 +159,12 @@ TESTS = {
     "weeks": (WEEKS, [{"SEEDS": "1", "SEED": str(seed)} for seed in range(1, 41)]),
 }
 # Where a test's main file is, if its folder has another name, and what the linker must know.
-FOLDER = {"weeks": "machines", "sizes": "peers"}
-LINK = {"weeks": [f"-Wl,@{BUILD}/wrapped", *(f"-Wl,--wrap={f}_step" for f in ("gossip", "mesh", "switch"))],
+FOLDER = {"sizes": "peers"}
+LAB = [path for folder in ("tests/sim/orders", "tests/sim/weeks", "statics/**") for path in glob.glob(f"{BUILD}/obj/{folder}/*.o", recursive=True)
+       if not path.endswith(("_main.o", "/requests.o"))]
+LINK = {"weeks": [f"-Wl,@{BUILD}/tests/weeks.wrapped", *(f"-Wl,--wrap={f}_step" for f in ("gossip", "mesh", "switch")), *LAB],
         "survive": ["-Wl,--defsym=__real_handovers_step=handovers_step"]}
+STATIC = {"weeks": ["-l:" + os.path.basename(path) for path in glob.glob("/usr/lib/*/libuv*.a")[:1]]}  # as in orders.mk
 
 
 def changed(changes):
@@ -188,7 +191,7 @@ def build(test, texts, out):
                         objects[-1]], cwd=ROOT, check=True)
     exe = os.path.join(out, test)
     subprocess.run([*CC, "-o", exe, *LINK.get(test, []), os.path.join(BUILD, f"obj/tests/sim/{FOLDER.get(test, test)}/{test}_main.o"), *objects,
-                    os.path.join(BUILD, "libsim.a"), os.path.join(BUILD, "libviolin.a"), *LIBS], cwd=ROOT, check=True)
+                    os.path.join(BUILD, "libsim.a"), os.path.join(BUILD, "libviolin.a"), *STATIC.get(test, []), *LIBS], cwd=ROOT, check=True)
     return exe
 
 

@@ -154,7 +154,7 @@ void sim_watchdog_close(struct sim *s)
 
 /* ---- guests ---------------------------------------------------------------------------------- */
 
-int sim_model_domains(struct sim_model *m, struct fencing_domain out[FENCING_DOMAINS_MAX])
+static int sim_model_domains(struct sim_model *m, struct fencing_domain out[FENCING_DOMAINS_MAX])
 {
     unsigned n = sim_model_count(m);
     for (unsigned i = 0; i < n; i++) {

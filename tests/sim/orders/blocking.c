@@ -122,6 +122,8 @@ STAND_IN(int, epoll_wait, int fd, struct epoll_event *events, int most, int ms)
     int ready;
 
     t->is_between_callbacks = true;
+    if (ms > 0 && lab.timer_tick)
+        until += lab.timer_tick - until % lab.timer_tick;
 
     /* A loop that always has work would stop the clock, and starve all others. */
     if (++t->busy_turns > BUSY_TURNS_MOST)

@@ -13,8 +13,13 @@ static vi_time ahead(clockid_t clock)
     const struct host *h = process_here()->host;
 
     if (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)
-        return YEAR_2026;
+        return YEAR_2026 + (h ? h->clock_error : 0);
     return h ? FIRMWARE - h->booted : 0;
+}
+
+vi_time host_wall(const struct host *h)
+{
+    return YEAR_2026 + lab_now() + h->clock_error;
 }
 
 static vi_time span_of(const struct timespec *t)
@@ -38,7 +43,7 @@ STAND_IN(int, clock_gettime, clockid_t clock, struct timespec *t)
 
 STAND_IN(time_t, time, time_t *out)
 {
-    time_t now = (lab_now() + YEAR_2026) / VI_SEC;
+    time_t now = (lab_now() + ahead(CLOCK_REALTIME)) / VI_SEC;
 
     if (out)
         *out = now;
@@ -47,7 +52,7 @@ STAND_IN(time_t, time, time_t *out)
 
 STAND_IN(bool, vi_clock_kept, void)
 {
-    return true;
+    return !process_here()->host->clock_error;
 }
 
 STAND_IN(int, nanosleep, const struct timespec *span, struct timespec *left)

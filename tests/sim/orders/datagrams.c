@@ -9,8 +9,10 @@
 #include "peer/daemon/net/interfaces.h"
 #include "tests/sim/orders/orders.h"
 
-#define SHORTEST_DELAY (VI_MSEC / 10)
-#define WAITING_MOST   512 /* in a socket; further ones are lost */
+#define SHORTEST_DELAY     (VI_MSEC / 10)
+#define RESOLVER_GIVES_UP  (30 * VI_SEC) /* a silent name server */
+#define LOOKUP_FAILS_AFTER (2 * VI_SEC)
+#define WAITING_MOST       512 /* in a socket; further ones are lost */
 
 struct datagram {
     STAILQ_ENTRY(datagram) link;
@@ -206,7 +208,10 @@ STAND_IN(int, netaddr_lookup, struct mesh_addr *out, unsigned most, const char *
     (void)most;
     if (mesh_addr_parse(out, text) == 0)
         return 1;
-    for (const struct host *h = lab.host; h < lab.host + lab.n_hosts; h++)
+    if (lab.names != NAMES_WORK)
+        task_sleep(lab.names == NAMES_SILENT ? RESOLVER_GIVES_UP : LOOKUP_FAILS_AFTER);
+    for (const struct host *h = lab.host; lab.names == NAMES_WORK && h < lab.host + lab.n_hosts;
+         h++)
         if (strlen(h->name) == len && !memcmp(h->name, text, len)) {
             *out = h->at;
             return 1;

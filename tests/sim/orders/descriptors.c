@@ -78,7 +78,9 @@ void descriptors_close_all(const struct process *p)
         }
 }
 
-/* libuv closes so. It must get no io_uring, which would go past the stand-ins. */
+/* libuv closes so. It must get no io_uring, which would go past the stand-ins. ASan would object to
+ * reading more arguments than the caller has given. */
+__attribute__((no_sanitize_address)) long __wrap_syscall(long number, ...);
 STAND_IN(long, syscall, long number, ...)
 {
     long argument[6];

@@ -145,6 +145,8 @@ STAND_IN(int, statvfs, const char *path, struct statvfs *out)
         return -1;
     out->f_frsize = out->f_bsize = DRIVE_BLOCK;
     out->f_blocks = out->f_bfree = out->f_bavail = DRIVE_BLOCKS;
+    if (process_here()->host->is_disk_full)
+        out->f_bfree = out->f_bavail = 0;
     return 0;
 }
 

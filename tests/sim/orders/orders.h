@@ -57,6 +57,8 @@ struct host {
     bool has_power;
     unsigned boots;
     vi_time booted;
+    vi_time clock_error; /* of its wall clock, which NTP keeps only while this is 0 */
+    bool is_disk_full;
     struct process *agent, *daemon; /* NULL: it doesn't run */
     int to_agent;                   /* the supervisor's end of the control channel */
 
@@ -67,6 +69,8 @@ struct host {
     unsigned n_datagrams;
 };
 
+enum name_server { NAMES_WORK, NAMES_FAIL, NAMES_SILENT };
+
 struct lab {
     struct world *world;
     struct process self;
@@ -74,9 +78,15 @@ struct lab {
     unsigned n_hosts;
     vi_time longest_delay; /* of the network */
     double loss;
+    enum name_server names;
+    vi_time daemon_tick; /* A daemon takes at once what has come within this time. */
+    vi_time timer_tick;  /* Timers of event loops expire only at its multiples. 0: at any time. */
 };
 
 extern struct lab lab;
+
+/* lab.c: makes the lab, once in a process. Returns false after it has said why that fails. */
+bool lab_open(uint64_t seed);
 
 static inline vi_time lab_now(void)
 {
@@ -91,7 +101,8 @@ struct task {
     void *(*run)(void *arg);
     void *arg, *result, *stack;
     jmp_buf place;
-    uint64_t turn; /* rises whenever it goes on, so that other calls to wake it lapse */
+    char *stack_end; /* while it waits, it uses its stack from here up */
+    uint64_t turn;   /* rises whenever it goes on, so that other calls to wake it lapse */
     bool has_begun, has_ended;
     bool is_between_callbacks; /* of its event loop */
     struct task *joiner;
@@ -129,8 +140,23 @@ void process_enter(struct process *p);
 /* Is this the child of a real fork(), which may only call exec? */
 bool process_is_forked(void);
 
+/* ---- sanitizer.c: these do nothing without AddressSanitizer ---- */
+
+/* Call the first before each change of stacks, and the second after it. NULL is the real stack. */
+void sanitizer_leave(const void *to_stack, size_t size);
+void sanitizer_arrive(void);
+/* Neither this block of the heap nor what it points to is a leak. Returns the block. */
+void *sanitizer_keep(void *block);
+/* Makes the stack of an ended task fit for another. What the task has pointed to is no leak. */
+void sanitizer_drop_stack(void *stack, size_t size, const char *used_from);
+/* The gaps between the variables in this memory may be copied with them. */
+void sanitizer_allow(const void *start, size_t size);
+/* While this is true, nothing that is allocated counts as a leak. */
+void sanitizer_ignore_leaks(bool ignore);
+
 /* ---- clocks.c ---- */
 
+vi_time host_wall(const struct host *h);
 /* The lab's time at which this clock of the present process shows that. */
 vi_time clock_to_lab(clockid_t clock, const struct timespec *t);
 
@@ -185,7 +211,7 @@ int command_run(struct host *h, char **words, char **variables, vi_time longest,
 /* For descriptors.c: the present process gets SIGIO when that socket has input. */
 void command_wants_sigio(int fd);
 
-/* ---- orders_main.c ---- */
+/* ---- the program's main file ---- */
 
 /* Tells the operator that a process of that host has ended by itself. */
 void lab_tell_end(const struct host *h, const char *role, int status);

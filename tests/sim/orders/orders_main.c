@@ -4,16 +4,11 @@
  * [number, name, argument…]. The hosts then run until a request has ended, or until that time.
  * Standard output gets [time, [[number, result]…], [[time, host, line of its log]…]].
  * Times are in microseconds. The number 0 says that a process has ended by itself. */
-#include <errno.h>
 #include <execinfo.h>
 #include <fcntl.h>
-#include <malloc.h>
 #include <msgpack.h>
-#include <sched.h>
 #include <signal.h>
-#include <sodium.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -26,8 +21,6 @@
 
 #define READ_AT_ONCE 65536
 
-struct lab lab;
-
 /* A list whose length is known only at its end. */
 struct list {
     msgpack_sbuffer items;
@@ -36,7 +29,6 @@ struct list {
 
 static int answers; /* the pipe to the operator */
 static struct list results, lines;
-static struct vi_rng keys; /* libsodium's random numbers */
 
 /* ---- what the operator is told ---- */
 
@@ -147,32 +139,6 @@ static bool serve(int from)
 
 /* ---- setting up ---- */
 
-static void random_bytes(void *out, const size_t len)
-{
-    vi_rng_bytes(&keys, out, len);
-}
-
-static uint32_t random_number(void)
-{
-    return (uint32_t)vi_rng_u64(&keys);
-}
-
-static const char *random_name(void)
-{
-    return "seeded";
-}
-
-static struct randombytes_implementation seeded = {
-    .implementation_name = random_name, .random = random_number, .buf = random_bytes};
-
-static void sow(uint64_t seed)
-{
-    vi_rng_seed(&keys, ~seed);
-    if (randombytes_set_implementation(&seeded) || sodium_init() < 0)
-        abort();
-    lab.world = world_new(&(struct world_config){.seed = seed, .nodes = 1});
-}
-
 /* The operator still gets the last lines of the logs. */
 static void on_crash(int number)
 {
@@ -195,18 +161,8 @@ static void explain_crashes(void)
         (void)sigaction(crashes[i], &once, NULL);
 }
 
-static uv_loop_t first_loop;
-
-/* libuv makes a pipe for all loops with its first one, which must not end with that process. */
-static void prepare_libuv(void)
-{
-    if (uv_loop_init(&first_loop))
-        abort();
-}
-
 int main(int argc, char **argv)
 {
-    const struct rlimit descriptors = {DESCRIPTORS_MOST, DESCRIPTORS_MOST};
     int from = dup(STDIN_FILENO);
 
     answers = dup(STDOUT_FILENO);
@@ -214,20 +170,11 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: orders SEED; `make check-orders` runs it\n");
         return 2;
     }
-    /* With a network namespace of its own, no real interface or socket is in reach. */
-    if (unshare(CLONE_NEWNET) || setrlimit(RLIMIT_NOFILE, &descriptors) ||
-        !freopen("/dev/null", "r", stdin) || dup2(STDERR_FILENO, STDOUT_FILENO) < 0) {
-        fprintf(stderr, "orders: %s; it needs root\n", strerror(errno));
+    if (!freopen("/dev/null", "r", stdin) || dup2(STDERR_FILENO, STDOUT_FILENO) < 0 ||
+        !lab_open(strtoull(argv[1], NULL, 10)))
         return 1;
-    }
 
-    mallopt(M_MMAP_THRESHOLD, 128 << 10); /* as in a daemon, whose large tables are nearly empty */
-    mallopt(M_TRIM_THRESHOLD, 1 << 30);
-    signal(SIGPIPE, SIG_IGN);
     explain_crashes();
-    sow(strtoull(argv[1], NULL, 10));
-    prepare_libuv();
-
     vi_log_sink(on_log, NULL);
     (void)vi_log_level(getenv("TRACE") ? "debug" : "info");
     invariants_every = 31;

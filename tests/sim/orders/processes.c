@@ -23,6 +23,7 @@ static void take_statics(struct process *p)
     if (owner_of_statics == p)
         return;
 
+    sanitizer_allow(__start_command_statics, STATICS_SIZE);
     if (owner_of_statics && !owner_of_statics->has_ended)
         memcpy(owner_of_statics->statics, __start_command_statics, STATICS_SIZE);
     memcpy(__start_command_statics, p->statics, STATICS_SIZE);
@@ -39,6 +40,7 @@ void process_enter(struct process *p)
     }
     stdout = p->output ? p->output : own_stdout;
     stderr = p->output ? p->output : own_stderr;
+    sanitizer_ignore_leaks(p->role == ROLE_COMMAND); /* it leaves its memory to exit() */
     if (p->role == ROLE_COMMAND)
         take_statics(p);
 }
@@ -47,7 +49,7 @@ void process_enter(struct process *p)
 
 struct process *process_begin(enum role role, struct host *h, void *(*main)(void *arg), void *arg)
 {
-    struct process *p = zeroed(1, sizeof *p);
+    struct process *p = sanitizer_keep(zeroed(1, sizeof *p));
 
     p->role = role;
     p->host = h;

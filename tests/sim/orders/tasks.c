@@ -11,11 +11,11 @@
 #define GUARD       4096
 #define WAKE_LEAST  10 /* microseconds; a drawn delay shuffles the order of threads */
 #define WAKE_SPREAD 100
-#define DAEMON_TICK (5 * VI_MSEC)
 #define HOLD_MOST   (VI_SEC / 10)
 
 static struct task *running;
 static jmp_buf engine;
+static ucontext_t first; /* As a local variable, it would leave ASan's guards on the real stack. */
 
 /* All daemons share the program's static variables. So while one waits within a callback, as for a
  * thread, the others' loops wait for it. Not for long, since it may have been stalled. */
@@ -52,8 +52,11 @@ static void *take_stack(void)
 
 static void release_stack(struct task *t)
 {
-    if (t->stack)
-        *APPEND(spare_stacks, n_spare_stacks) = t->stack;
+    if (!t->stack)
+        return;
+
+    sanitizer_drop_stack(t->stack, STACK, t->stack_end);
+    *APPEND(spare_stacks, n_spare_stacks) = t->stack;
     t->stack = NULL;
 }
 
@@ -71,14 +74,22 @@ void task_kill(struct task *t)
         release_stack(t);
 }
 
+static _Noreturn void return_to_engine(void)
+{
+    running->stack_end = __builtin_frame_address(0);
+    sanitizer_leave(NULL, 0);
+    _longjmp(engine, 1);
+}
+
 void task_leave(void)
 {
     assert(running->has_ended);
-    _longjmp(engine, 1);
+    return_to_engine();
 }
 
 static void task_main(void)
 {
+    sanitizer_arrive();
     running->result = running->run(running->arg);
     task_kill(running);
     task_leave();
@@ -88,13 +99,13 @@ static void task_main(void)
  * each later one. */
 static void enter(struct task *t)
 {
-    ucontext_t first;
-
+    if (!t->has_begun)
+        t->stack = take_stack();
+    sanitizer_leave(t->stack, STACK);
     if (t->has_begun)
         _longjmp(t->place, 1);
 
     t->has_begun = true;
-    t->stack = take_stack();
     getcontext(&first);
     first.uc_stack = (stack_t){.ss_sp = t->stack, .ss_size = STACK};
     first.uc_link = NULL;
@@ -137,7 +148,7 @@ static void take_turn(void *task, struct world *w, uint64_t turn)
         return;
     }
     if (is_held_up(t)) {
-        world_at(w, lab_now() + DAEMON_TICK, take_turn, t, turn);
+        world_at(w, lab_now() + lab.daemon_tick, take_turn, t, turn);
         return;
     }
 
@@ -146,6 +157,7 @@ static void take_turn(void *task, struct world *w, uint64_t turn)
     process_enter(t->process);
     if (!_setjmp(engine))
         enter(running);
+    sanitizer_arrive();
 
     if (running->has_ended)
         release_stack(running);
@@ -158,7 +170,7 @@ static void take_turn(void *task, struct world *w, uint64_t turn)
 static void schedule(struct task *t, vi_time at)
 {
     if (is_loop_of_daemon(t) && t->is_between_callbacks)
-        at += DAEMON_TICK - (at + t->process->host->booted) % DAEMON_TICK;
+        at += lab.daemon_tick - (at + t->process->host->booted) % lab.daemon_tick;
     world_at(lab.world, at, take_turn, t, t->turn);
 }
 
@@ -179,7 +191,8 @@ void task_wait(vi_time until)
     if (until != VI_NEVER)
         schedule(running, until > lab_now() ? until : lab_now());
     if (!_setjmp(running->place))
-        _longjmp(engine, 1);
+        return_to_engine();
+    sanitizer_arrive();
     errno = own_errno;
 }
 
@@ -197,7 +210,7 @@ void task_sleep(vi_time span)
 /* The engine may still have turns for a task that has ended, so its few bytes are never freed. */
 struct task *task_begin(struct process *p, void *(*run)(void *arg), void *arg)
 {
-    struct task *t = zeroed(1, sizeof *t);
+    struct task *t = sanitizer_keep(zeroed(1, sizeof *t));
 
     assert(!p->has_ended);
     *t = (struct task){.process = p, .run = run, .arg = arg};

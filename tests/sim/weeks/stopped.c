@@ -2,24 +2,24 @@
  * and the host that keeps one starts it when he says so. */
 #include "peer/common/keeper/keeper.h"
 #include "policy/handover/handover.h"
-#include "tests/sim/machines/week.h"
+#include "tests/sim/weeks/week.h"
 
-static struct machine *running_on(struct week *w, const struct week_guest *g)
+static struct machine *running_on(const struct week_guest *g)
 {
-    for (unsigned i = 0; i < w->all->n; i++) {
-        struct machine *m = &w->all->m[i];
-        const struct sim_guest *is = machine_guest(m, &g->is.uuid);
+    for (unsigned i = 0; i < MACHINES; i++) {
+        struct machine *m = &machines[i];
+        const struct sim_guest *is = machine_guest(m, &g->uuid);
         if (is && is->state == HV_RUNNING)
             return m;
     }
     return NULL;
 }
 
-static struct machine *kept_on(struct week *w, const struct week_guest *g)
+static struct machine *kept_on(const struct week_guest *g)
 {
-    for (unsigned i = 0; i < w->all->n; i++) {
-        struct machine *m = &w->all->m[i];
-        if (machine_is_up(m) && keeper_kept(m->p->d->keeper, &g->is.uuid, ORIGIN_MIGRATED))
+    for (unsigned i = 0; i < MACHINES; i++) {
+        struct machine *m = &machines[i];
+        if (machine_is_up(m) && keeper_kept(m->d->keeper, &g->uuid, ORIGIN_MIGRATED))
             return m;
     }
     return NULL;
@@ -29,24 +29,24 @@ static struct machine *kept_on(struct week *w, const struct week_guest *g)
 static bool all_are_up(const struct week *w)
 {
     for (unsigned i = 0; i < w->hosts; i++)
-        if (!machine_is_up(&w->all->m[i]))
+        if (!machine_is_up(&machines[i]))
             return false;
     return true;
 }
 
 static bool is_migrating(const struct machine *m, const struct week_guest *g)
 {
-    return !machine_is_up(m) || handover_has_guest(m->p->d->handovers, &g->is.uuid);
+    return !machine_is_up(m) || handover_has_guest(m->d->handovers, &g->uuid);
 }
 
 static void stop(struct week *w, struct week_guest *g)
 {
-    struct machine *m = running_on(w, g);
+    struct machine *m = running_on(g);
     if (!m || !all_are_up(w) || is_migrating(m, g))
         return;
 
-    week_say(w, "the operator shuts %s down on %s", g->is.name, m->name);
-    sim_model_destroy(m->guests, machine_guest(m, &g->is.uuid));
+    week_say(w, "the operator shuts %s down on %s", g->name, m->name);
+    (void)machine_xl(m, "destroy %s", g->name);
     g->stopped = true;
     g->stale = false;
     week_pass(w, VI_MIN);
@@ -55,18 +55,17 @@ static void stop(struct week *w, struct week_guest *g)
 /* One that no host keeps is missed from now on, and started with `xl create`. */
 static void start(struct week *w, struct week_guest *g)
 {
-    struct machine *m = kept_on(w, g);
-    struct rpc_answer a;
+    struct machine *m = kept_on(g);
+    char said[MACHINE_OUTPUT];
     g->stopped = false;
-    if (!m || running_on(w, g))
+    if (!m || running_on(g))
         return;
 
-    week_say(w, "the operator has %s start %s", m->name, g->is.name);
-    machine_command(m, &a, "guest.start", "guest", g->is.name, NULL);
+    week_say(w, "the operator has %s start %s", m->name, g->name);
+    bool is_accepted = machine_violin(m, said, "guest start %s", g->name);
     week_pass(w, 2 * VI_MIN);
-    if (!a.there || a.code || !running_on(w, g))
-        week_fail(w, "%s keeps %s, and doesn't start it: %s", m->name, g->is.name, a.text);
-    rpc_answer_free(&a);
+    if (!is_accepted || !running_on(g))
+        week_fail(w, "%s keeps %s, and doesn't start it: %s", m->name, g->name, said);
 }
 
 void week_stop_or_start(struct week *w)
@@ -91,6 +90,6 @@ void week_look_at_stopped(struct week *w, struct week_guest *g, const struct mac
         return;
 
     if (!g->stale)
-        week_fail(w, "%s was shut down, and %s has started it", g->is.name, runs_on->name);
+        week_fail(w, "%s was shut down, and %s has started it", g->name, runs_on->name);
     g->stopped = false;
 }

@@ -1,5 +1,5 @@
 /* The time of a week, and what its other files need. See week.h. */
-#include "tests/sim/machines/week.h"
+#include "tests/sim/weeks/week.h"
 
 #include <sodium.h>
 #include <stdarg.h>
@@ -12,16 +12,18 @@
 
 #define LIFETIME (90 * 24 * VI_HOUR) /* of a certificate */
 
+struct week the_week;
+
 void week_say(struct week *w, const char *fmt, ...)
 {
     va_list ap;
     unsigned i = w->events < WEEK_EVENTS ? w->events++ : WEEK_EVENTS - 1;
-    w->event[i].at = world_now(w->all->w);
+    w->event[i].at = lab_now();
     va_start(ap, fmt);
     vsnprintf(w->event[i].text, sizeof w->event[i].text, fmt, ap);
     va_end(ap);
-    if (w->all->say)
-        printf("%12.3f ==== %s\n", (double)world_now(w->all->w) / 1e6, w->event[i].text);
+    if (w->is_traced)
+        printf("%12.3f ==== %s\n", (double)lab_now() / 1e6, w->event[i].text);
 }
 
 bool week_chance(struct week *w, double p)
@@ -42,8 +44,8 @@ void week_disturbed(struct week *w, const struct machine *m)
 
 void week_disturbed_all(struct week *w)
 {
-    for (unsigned i = 0; i < w->all->n; i++)
-        week_disturbed(w, &w->all->m[i]);
+    for (unsigned i = 0; i < MACHINES; i++)
+        week_disturbed(w, &machines[i]);
 }
 
 struct machine *week_any(struct week *w, bool powered)
@@ -51,33 +53,35 @@ struct machine *week_any(struct week *w, bool powered)
     unsigned n = 0;
     struct machine *one = NULL;
     for (unsigned i = 0; i < w->hosts; i++)
-        if (w->all->m[i].powered == powered && !vi_rng_below(&w->rng, ++n))
-            one = &w->all->m[i];
+        if (machines[i].host->has_power == powered && !vi_rng_below(&w->rng, ++n))
+            one = &machines[i];
     return one;
 }
 
 /* DHCP gives out old addresses again, but not soon. */
 void week_new_address(struct week *w, struct machine *m)
 {
-    struct mesh_addr a = {.family = 4, .ip = {10, 0, 0, 0}};
-    do
-        a.ip[3] = (uint8_t)(10 + w->next_ip++ % 40);
-    while (machine_at(w->all, &a));
-    m->at = a;
+    bool is_taken;
+    do {
+        m->host->at.ip[3] = (uint8_t)(10 + w->next_ip++ % 40);
+        is_taken = false;
+        for (const struct machine *o = machines; o < machines + MACHINES; o++)
+            is_taken |= o != m && o->host->at.ip[3] == m->host->at.ip[3];
+    } while (is_taken);
 }
 
 /* ---- `violin join` ---- */
 
 bool week_is_alone(const struct machine *m)
 {
-    return strstr(daemon_warning(m->p->d, WARN_ASIDE), "finds no other") != NULL;
+    return strstr(daemon_warning(m->d, WARN_ASIDE), "finds no other") != NULL;
 }
 
 void week_seed(const struct machine *m, struct seed *out)
 {
-    memcpy(out->ed, m->p->d->me.ed_pk, sizeof out->ed);
-    memcpy(out->x, m->p->d->me.x_pk, sizeof out->x);
-    snprintf(out->addr, sizeof out->addr, "%.32s:%d", m->name, MACHINE_PORT);
+    memcpy(out->ed, m->d->me.ed_pk, sizeof out->ed);
+    memcpy(out->x, m->d->me.x_pk, sizeof out->x);
+    snprintf(out->addr, sizeof out->addr, "%.32s:%d", m->name, HOST_PORT);
 }
 
 static void add_seed(const struct machine *m, char *text, size_t cap)
@@ -100,12 +104,12 @@ void week_join(struct week *w, struct machine *m)
     memcpy(me.cert.ed, me.ed_pk, sizeof me.cert.ed);
     memcpy(me.cert.x, me.x_pk, sizeof me.cert.x);
     crypto_sign_ed25519_sk_to_pk(me.authority, w->authority);
-    me.cert.not_before = machine_wall(m) - m->wall;
+    me.cert.not_before = host_wall(m->host) - m->host->clock_error;
     me.cert.not_after = me.cert.not_before + LIFETIME;
     me.cert.caps = CERT_CAPS_ALL;
     for (unsigned i = 0, n = 0; i < w->hosts && n < 2; i++)
-        if (&w->all->m[i] != m && machine_is_up(&w->all->m[i]) && ++n)
-            add_seed(&w->all->m[i], seeds, sizeof seeds);
+        if (&machines[i] != m && machine_is_up(&machines[i]) && ++n)
+            add_seed(&machines[i], seeds, sizeof seeds);
     if (cert_issue(&me.cert, w->authority) || identity_save(&me, m->dir, why, sizeof why) ||
         identity_write_file(m->dir, "seeds", seeds, strlen(seeds), why, sizeof why))
         week_fail(w, "%s can't join: %s", m->name, why);
@@ -115,19 +119,19 @@ bool week_can_join(const struct week *w, const struct machine *m)
 {
     bool any = false;
     for (unsigned i = 0; i < w->hosts; i++) {
-        const struct machine *by = &w->all->m[i];
-        any |= by != m && machine_is_up(by) && !net_is_copy(by->p->d);
+        const struct machine *by = &machines[i];
+        any |= by != m && machine_is_up(by) && !net_is_copy(by->d);
     }
-    return any && w->all->names == NAMES_WORK && !w->parted_until;
+    return any && lab.names == NAMES_WORK && !w->parted_until;
 }
 
 /* ---- time ---- */
 
 void week_pass(struct week *w, vi_time span)
 {
-    vi_time end = world_now(w->all->w) + span;
-    while (world_now(w->all->w) < end && !w->failed[0]) {
-        world_run(w->all->w, world_now(w->all->w) + WEEK_STEP);
+    vi_time end = lab_now() + span;
+    while (lab_now() < end && !w->failed[0]) {
+        task_sleep(WEEK_STEP);
         w->awake += WEEK_STEP;
         week_tend(w);
         week_operate(w);
@@ -138,38 +142,29 @@ void week_pass(struct week *w, vi_time span)
 void week_sleep(struct week *w, vi_time span)
 {
     week_say(w, "nothing happens for %.1f h", (double)span / (double)VI_HOUR);
-    for (unsigned i = 0; i < w->all->n; i++)
-        world_pause(w->all->w, i);
-    world_run(w->all->w, world_now(w->all->w) + span);
-    for (unsigned i = 0; i < w->all->n; i++)
-        world_resume(w->all->w, i);
+    for (struct host *h = lab.host; h < lab.host + lab.n_hosts; h++) {
+        if (h->daemon)
+            h->daemon->stalled_until = lab_now() + span;
+        if (h->agent)
+            h->agent->stalled_until = lab_now() + span;
+    }
+    task_sleep(span);
     week_disturbed_all(w);
 }
 
 void week_begin(struct week *w, uint64_t seed, const char *dir)
 {
     uint8_t pk[32];
-    memset(w, 0, sizeof *w);
     vi_rng_seed(&w->rng, seed);
-    w->hosts = 4;
-    w->all = machines_new(seed, w->hosts + 1, dir);
-    w->all->say = getenv("TRACE") != NULL;
-    w->all->on_start = week_look_at_start;
-    w->all->arg = w;
+    w->hosts = MACHINES - 1;
+    machines_open(dir);
     crypto_sign_keypair(pk, w->authority);
     for (unsigned i = 0; i < w->hosts; i++) {
-        struct machine *m = &w->all->m[i];
+        struct machine *m = &machines[i];
         week_new_address(w, m);
         week_join(w, m);
-        machine_power_on(m);
+        machine_start(m);
         week_pass(w, 2 * WEEK_STEP);
     }
     week_guests(w);
-}
-
-void week_end(struct week *w)
-{
-    machines_free(w->all);
-    rpc_answer_free(&w->migrating);
-    rpc_answer_free(&w->revoking);
 }

@@ -18,21 +18,24 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "peer/base/log.h"
 #include "tests/sim/engine/seeds.h"
 #include "tests/sim/engine/tools.h"
 #include "tests/sim/invariants/invariants.h"
-#include "tests/sim/machines/week.h"
+#include "tests/sim/weeks/week.h"
 
 #define DAY         (24 * VI_HOUR)
 #define CALM_MOST   (2 * VI_HOUR)
 #define WARNS_MOST  (20 * VI_MIN)
+#define DAEMON_TICK (50 * VI_MSEC) /* Both ticks are long, to save CPU time. */
+#define TIMER_TICK  (190 * VI_MSEC)
 #define YEARS_EVERY 10 /* in long runs, one of so many seeds goes on for years */
 
-/* The disks of simulated machines are files that nobody needs after a power cut of this one. SQLite
- * calls these, too. */
+/* SQLite is a shared library, so its calls get past the stand-ins. Nobody needs these files after a
+ * power cut of the real machine. */
 int fsync(int fd)
 {
     (void)fd;
@@ -45,8 +48,6 @@ int fdatasync(int fd)
     return 0;
 }
 
-static char dir[] = "/tmp/violin-weeks-XXXXXX";
-
 static double number(const char *name, double otherwise)
 {
     const char *v = getenv(name);
@@ -56,8 +57,8 @@ static double number(const char *name, double otherwise)
 static bool is_calm(const struct week *w)
 {
     bool calm = !week_pending(w) && !week_has_work(w);
-    for (unsigned i = 0; i < w->all->n; i++)
-        calm &= !w->all->m[i].powered || week_is_settled(w, &w->all->m[i]);
+    for (unsigned i = 0; i < MACHINES; i++)
+        calm &= !machines[i].host->has_power || week_is_settled(w, &machines[i]);
     return calm;
 }
 
@@ -81,7 +82,7 @@ static void settle(struct week *w)
 
 static void play(struct week *w, vi_time end)
 {
-    while (world_now(w->all->w) < end && !w->failed[0]) {
+    while (lab_now() < end && !w->failed[0]) {
         for (unsigned n = 1 + vi_rng_below(&w->rng, 3); n > 0 && !w->failed[0]; n--) {
             week_event(w);
             week_pass(w, week_between(w, 0, 2 * VI_MIN));
@@ -97,9 +98,9 @@ static void play(struct week *w, vi_time end)
 /* The same with weeks between the events. At the end the site is off for over a year. */
 static void play_years(struct week *w, vi_time span)
 {
-    vi_time end = world_now(w->all->w) + span;
+    vi_time end = lab_now() + span;
     unsigned lapses;
-    while (world_now(w->all->w) < end && !w->failed[0]) {
+    while (lab_now() < end && !w->failed[0]) {
         week_keep_authority(w);
         week_sleep(w, week_between(w, 20 * DAY, 50 * DAY));
         week_event(w);
@@ -128,15 +129,12 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
     return remove(path);
 }
 
-static uint64_t play_seed(unsigned seed)
+static void play_week(struct week *w, unsigned seed)
 {
-    struct week *w = zeroed(1, sizeof *w);
     vi_time span = (vi_time)(number("DAYS", 1) * (double)DAY);
-    uint64_t hash;
 
     if (span > DAY) /* they take a quarter of the time */
         invariants_every = 31;
-    week_begin(w, seed, dir);
     play(w, span);
     if ((span > DAY && seed % YEARS_EVERY == 1) || getenv("YEARS"))
         play_years(w, (vi_time)(number("YEARS", 2) * 365 * (double)DAY));
@@ -147,38 +145,93 @@ static uint64_t play_seed(unsigned seed)
 
     if (w->failed[0])
         print_events(w);
-    tally(!w->failed[0], "SEED=%u: after %.3f h: %s", seed,
-          (double)world_now(w->all->w) / (double)VI_HOUR, w->failed);
-    hash = world_hash(w->all->w);
     printf(
         "seed %u: %u things happened, %u migrations, awake for %.1f h, twice %.0f s, hash %llx\n",
         seed, w->events, w->migrated, (double)w->awake / (double)VI_HOUR,
-        in_seconds(w->longest_twice), (unsigned long long)hash);
-    week_end(w);
-    free(w);
-    return hash;
+        in_seconds(w->longest_twice), (unsigned long long)world_hash(lab.world));
 }
 
-static void play_usage(unsigned seed)
-{
-    struct week *w = zeroed(1, sizeof *w);
+struct run {
+    unsigned seed;
+    bool is_usage;
+    char dir[32];
+};
 
-    week_begin(w, seed, dir);
-    week_play_usage(w);
-    tally(!w->failed[0], "SEED=%u PART=usage: %s", seed, w->failed);
-    week_end(w);
-    free(w);
+static void *operate(void *run)
+{
+    const struct run *r = run;
+    struct week *w = &the_week;
+
+    week_begin(w, r->seed, r->dir);
+    if (r->is_usage)
+        week_play_usage(w);
+    else
+        play_week(w, r->seed);
+    if (!machines_close())
+        week_fail(w, "Violin doesn't stop");
+    return NULL;
+}
+
+static void log_line(void *unused, enum vi_level level, const char *area, const char *text)
+{
+    const struct host *h = process_here()->host;
+
+    (void)unused;
+    if (the_week.is_traced && process_here()->role != ROLE_COMMAND)
+        printf("%12.3f %-4s %u %s: %s\n", in_seconds(lab_now()), h ? h->name : "", level, area,
+               text);
+}
+
+/* Returns the exit status of the run's process. */
+static int play_in_lab(struct run *r)
+{
+    the_week.is_traced = getenv("TRACE") != NULL;
+    vi_log_level(the_week.is_traced ? "debug" : "error");
+    vi_log_sink(log_line, NULL);
+    if (!lab_open(r->seed))
+        return 1;
+    lab.daemon_tick = DAEMON_TICK;
+    lab.timer_tick = TIMER_TICK;
+    lab.longest_delay = 5 * VI_MSEC;
+
+    const struct task *week = task_begin(&lab.self, operate, r);
+    while (!week->has_ended && world_step(lab.world, VI_NEVER))
+        ;
+    if (!week->has_ended)
+        week_fail(&the_week, "the operator waits for ever");
+    if (the_week.failed[0])
+        printf("SEED=%u: after %.3f h: %s\n", r->seed, (double)lab_now() / (double)VI_HOUR,
+               the_week.failed);
+    return the_week.failed[0] != 0;
+}
+
+/* A process has only one lab, so each run gets a process. */
+static void play_run(unsigned seed, bool is_usage)
+{
+    struct run r = {seed, is_usage, "/tmp/violin-weeks-XXXXXX"};
+    __typeof__(fork) __real_fork;
+    int status = -1;
+
+    pid_t child = mkdtemp(r.dir) ? __real_fork() : -1;
+    if (child == 0)
+        exit(play_in_lab(&r));
+    if (child > 0)
+        (void)waitpid(child, &status, 0);
+    tally(status == 0, "SEED=%u%s has failed", seed, is_usage ? " PART=usage" : "");
+    (void)nftw(r.dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+}
+
+static uint64_t play_seed(unsigned seed)
+{
+    play_run(seed, false);
+    return 0;
 }
 
 int main(void)
 {
-    if (!mkdtemp(dir))
-        return 1;
     setvbuf(stdout, NULL, _IOLBF, 0);
-    vi_log_level(getenv("TRACE") ? "debug" : "error");
-    play_usage((unsigned)number("SEED", 1));
+    play_run(setting("SEED", 1), true);
     if (!getenv("PART"))
         play_seeds(sample_of(10), 0, play_seed);
-    (void)nftw(dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
     return tally_end("weeks");
 }

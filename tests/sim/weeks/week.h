@@ -6,7 +6,7 @@
 #ifndef TESTS_SIM_WEEK_H
 #define TESTS_SIM_WEEK_H
 
-#include "tests/sim/machines/machine.h"
+#include "tests/sim/weeks/machine.h"
 
 #define WEEK_GUESTS  5
 #define WEEK_STEP    (5 * VI_SEC) /* between two looks */
@@ -29,7 +29,8 @@ struct week_host {
 };
 
 struct week_guest {
-    struct sim_guest_config is;
+    struct vi_id uuid;
+    char name[8];
     vi_time missing, twice,
         still;    /* awake time: it runs nowhere; on two hosts; it is only paused */
     bool stopped; /* by the operator, who wants it off */
@@ -37,8 +38,7 @@ struct week_guest {
 };
 
 struct week {
-    struct machines *all;
-    struct week_host host[MACHINES_MAX];
+    struct week_host host[MACHINES];
     struct week_guest guest[WEEK_GUESTS];
     struct vi_id env; /* zero until it is made */
     struct vi_rng rng;
@@ -56,14 +56,15 @@ struct week {
     } event[WEEK_EVENTS];
     unsigned events;
     char failed[FAILURE_TEXT];
-    struct rpc_answer migrating; /* it may come when nobody waits for it any more */
-    struct rpc_answer revoking;  /* likewise */
     unsigned migrated;
+    bool is_traced;
     vi_time longest_twice; /* a guest ran on two hosts */
 };
 
+/* A process plays one week. */
+extern struct week the_week;
+
 void week_begin(struct week *w, uint64_t seed, const char *dir);
-void week_end(struct week *w);
 /* Lets the time pass, awake: the operator does his work, and all is looked at. */
 void week_pass(struct week *w, vi_time span);
 void week_sleep(struct week *w, vi_time span);
@@ -97,6 +98,8 @@ bool week_is_settled(const struct week *w, const struct machine *m);
 void week_operate(struct week *w);
 bool week_has_work(const struct week *w);
 void week_guests(struct week *w);
+/* Types `violin migrate`, and returns at once. */
+void week_migrate(struct machine *from, const struct week_guest *g, const struct machine *to);
 
 /* stopped.c: when all is well, the operator may shut a guest down, or start one again */
 void week_stop_or_start(struct week *w);
@@ -120,7 +123,6 @@ void week_look_at_keys(struct week *w); /* once all is well */
 
 /* look.c */
 void week_look(struct week *w);
-void week_look_at_start(void *week, const struct machine *m, const struct hv_description *guest);
 /* The settled machines that m can find, one bit each: a handshake needs the other's key, so one of
  * two must have met the other, or both a third that they reach. */
 unsigned week_acquainted(const struct week *w, const struct machine *m);

@@ -1,11 +1,12 @@
 /* The operator of the domain: makes an environment and its guests with `xl create`, migrates them,
  * starts those that run nowhere any more, and does what warnings say. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/daemon/envs/envs.h"
 #include "peer/daemon/net/net.h"
-#include "tests/sim/machines/week.h"
+#include "tests/sim/weeks/week.h"
 
 #define ACTS_AFTER (3 * VI_MIN) /* awake, after he sees something */
 
@@ -14,50 +15,39 @@
 /* Makes the guest if the environment's bridge is there. */
 static bool xl_create(struct week *w, struct machine *m, const struct week_guest *g)
 {
-    uint32_t domid;
-    struct env *e;
-    if (!machine_is_up(m))
+    const struct env *e = machine_is_up(m) ? envs_by_id(m->d, &w->env) : NULL;
+    char uuid[VI_ID_TEXT], bridge[16];
+
+    sim_bridge_name(&w->env, bridge);
+    if (!e || !e->open ||
+        !machine_xl(m,
+                    "create name=%s uuid=%s memory=512 maxmem=1024 used=200 vcpus=1 cpu=20 "
+                    "mac=00:16:3e:00:00:%02tx bridge=%s",
+                    g->name, vi_id_format(&g->uuid, uuid), g - w->guest + 1, bridge))
         return false;
-    w->all->here = m;
-    e = envs_by_id(m->p->d, &w->env);
-    w->all->here = NULL;
-    if (!e || !e->open || sim_model_create(m->guests, &g->is, &domid))
-        return false;
-    week_say(w, "the operator starts %s on %s", g->is.name, m->name);
+    week_say(w, "the operator starts %s on %s", g->name, m->name);
     return true;
 }
 
 void week_guests(struct week *w)
 {
-    struct rpc_answer a;
-    struct env *e = NULL;
+    char said[MACHINE_OUTPUT];
+
     week_pass(w, VI_MIN);
-    machine_command(&w->all->m[0], &a, "env.create", "name", "lab", NULL);
-    week_pass(w, VI_MIN);
-    if (machine_is_up(&w->all->m[0]))
-        e = envs_by_name(w->all->m[0].p->d, "lab");
-    if (!a.there || a.code || !e) {
-        week_fail(w, "the environment can't be made: %s", a.text);
+    if (!machine_violin(&machines[0], said, "env create lab")) {
+        week_fail(w, "the environment can't be made: %s", said);
         return;
     }
-    w->env = e->def.id;
-    rpc_answer_free(&a);
+    w->env = envs_by_name(machines[0].d, "lab")->def.id;
+    week_pass(w, VI_MIN);
+
     for (unsigned i = 0; i < WEEK_GUESTS; i++) {
-        struct sim_guest_config *c = &w->guest[i].is;
-        *c = (struct sim_guest_config){.type = HV_PVH,
-                                       .vcpus = 1,
-                                       .memory_kb = 512 << 10,
-                                       .max_kb = 1024 << 10,
-                                       .n_vifs = 1,
-                                       .movable = true,
-                                       .on_poweroff = HV_ACT_DESTROY,
-                                       .on_reboot = HV_ACT_RESTART,
-                                       .load = {.cpu = 20, .used_kb = 200 << 10}};
-        vi_rng_id(&w->all->keys, &c->uuid);
-        snprintf(c->name, sizeof c->name, "g%u", i + 1);
-        memcpy(c->vifs[0].mac, (uint8_t[]){0, 0x16, 0x3e, 0, 0, (uint8_t)(i + 1)}, 6);
-        sim_bridge_name(&w->env, c->vifs[0].bridge);
-        (void)xl_create(w, &w->all->m[i % w->hosts], &w->guest[i]);
+        struct week_guest *g = &w->guest[i];
+
+        vi_rng_id(&w->rng, &g->uuid);
+        snprintf(g->name, sizeof g->name, "g%u", i + 1);
+        if (!xl_create(w, &machines[i % w->hosts], g))
+            week_fail(w, "%s can't be made", g->name);
     }
 }
 
@@ -66,8 +56,8 @@ void week_guests(struct week *w)
 static void look_for(struct week *w, struct week_guest *g)
 {
     bool there = false;
-    for (unsigned i = 0; i < w->all->n; i++)
-        there |= machine_guest(&w->all->m[i], &g->is.uuid) != NULL;
+    for (unsigned i = 0; i < MACHINES; i++)
+        there |= machine_guest(&machines[i], &g->uuid) != NULL;
     if (there || g->stopped || !w->env.b[0])
         g->missing = 0;
     else if (!g->missing)
@@ -76,16 +66,36 @@ static void look_for(struct week *w, struct week_guest *g)
         g->missing = 0;
 }
 
+struct migration {
+    struct machine *from;
+    const char *guest, *to;
+};
+
+static void *await_migration(void *migration)
+{
+    struct migration m = *(struct migration *)migration;
+
+    free(migration);
+    the_week.migrated += machine_violin(m.from, NULL, "migrate %s %s", m.guest, m.to);
+    return NULL;
+}
+
+void week_migrate(struct machine *from, const struct week_guest *g, const struct machine *to)
+{
+    struct migration *m = zeroed(1, sizeof *m);
+
+    *m = (struct migration){from, g->name, to->name};
+    (void)task_begin(&lab.self, await_migration, m);
+}
+
 static void migrate(struct week *w)
 {
     struct machine *from = week_any(w, true), *to = week_any(w, true);
     const struct week_guest *g = &w->guest[vi_rng_below(&w->rng, WEEK_GUESTS)];
-    if (!from || !to || from == to || !machine_guest(from, &g->is.uuid) || !machine_is_up(from))
+    if (!from || !to || from == to || !machine_guest(from, &g->uuid) || !machine_is_up(from))
         return;
-    week_say(w, "the operator migrates %s from %s to %s", g->is.name, from->name, to->name);
-    rpc_answer_free(&w->migrating);
-    machine_command(from, &w->migrating, "migrate", "guest", g->is.name, "host", to->name, NULL);
-    w->migrated++;
+    week_say(w, "the operator migrates %s from %s to %s", g->name, from->name, to->name);
+    week_migrate(from, g, to);
 }
 
 /* ---- advice ---- */
@@ -93,7 +103,7 @@ static void migrate(struct week *w)
 static void follow(struct week *w, struct machine *m)
 {
     struct week_host *h = &w->host[m->n];
-    if (!machine_is_up(m) || !net_is_copy(m->p->d)) {
+    if (!machine_is_up(m) || !net_is_copy(m->d)) {
         h->copy_since = 0;
         return;
     }
@@ -103,7 +113,7 @@ static void follow(struct week *w, struct machine *m)
         return;
     week_say(w, "%s says that it is a copy: `violin join --new` there", m->name);
     h->copy_since = 0;
-    machine_kill(m);
+    host_kill_daemon(m->host);
     week_join(w, m);
     machine_start(m);
     week_disturbed_all(w);
@@ -116,11 +126,11 @@ static void introduce(struct week *w, struct machine *m)
     struct seed s;
     char why[300];
     if (!machine_is_up(m) || !week_is_settled(w, m) || !week_is_alone(m) ||
-        w->all->names != NAMES_WORK || w->parted_until || week_acquainted(w, m) != 1U << m->n)
+        lab.names != NAMES_WORK || w->parted_until || week_acquainted(w, m) != 1U << m->n)
         return;
-    for (unsigned i = 0; i < w->all->n; i++) {
-        const struct machine *o = &w->all->m[i];
-        if (o != m && machine_is_up(o) && !net_is_copy(o->p->d) && week_is_settled(w, o) &&
+    for (unsigned i = 0; i < MACHINES; i++) {
+        const struct machine *o = &machines[i];
+        if (o != m && machine_is_up(o) && !net_is_copy(o->d) && week_is_settled(w, o) &&
             (!by || week_is_alone(by)))
             by = o;
     }
@@ -139,9 +149,9 @@ static void look_at_paused(struct week *w, struct week_guest *g)
 {
     struct machine *paused = NULL;
     bool runs = false;
-    for (unsigned i = 0; i < w->all->n; i++) {
-        struct machine *m = &w->all->m[i];
-        const struct sim_guest *is = machine_guest(m, &g->is.uuid);
+    for (unsigned i = 0; i < MACHINES; i++) {
+        struct machine *m = &machines[i];
+        const struct sim_guest *is = machine_guest(m, &g->uuid);
         runs |= is && is->state != HV_PAUSED;
         if (is && is->state == HV_PAUSED && !is->incoming)
             paused = m;
@@ -152,19 +162,16 @@ static void look_at_paused(struct week *w, struct week_guest *g)
     }
     if (w->awake - g->still < ACTS_AFTER)
         return;
-    week_say(w, "the operator %s the paused %s on %s", runs ? "destroys" : "unpauses", g->is.name,
+    week_say(w, "the operator %s the paused %s on %s", runs ? "destroys" : "unpauses", g->name,
              paused->name);
-    if (runs)
-        sim_model_destroy(paused->guests, machine_guest(paused, &g->is.uuid));
-    else
-        (void)sim_model_unpause(paused->guests, machine_guest(paused, &g->is.uuid));
+    (void)machine_xl(paused, "%s %s", runs ? "destroy" : "unpause", g->name);
     g->still = 0;
 }
 
 bool week_has_work(const struct week *w)
 {
     bool any = false;
-    for (unsigned i = 0; i < w->all->n; i++)
+    for (unsigned i = 0; i < MACHINES; i++)
         any |= w->host[i].copy_since != 0;
     for (unsigned i = 0; i < WEEK_GUESTS; i++)
         any |= w->guest[i].missing || w->guest[i].still || w->guest[i].twice;
@@ -173,11 +180,11 @@ bool week_has_work(const struct week *w)
 
 void week_operate(struct week *w)
 {
-    for (unsigned i = 0; i < w->all->n; i++) {
-        follow(w, &w->all->m[i]);
-        introduce(w, &w->all->m[i]);
-        week_follow_lapse(w, &w->all->m[i]);
-        week_follow_absence(w, &w->all->m[i]);
+    for (unsigned i = 0; i < MACHINES; i++) {
+        follow(w, &machines[i]);
+        introduce(w, &machines[i]);
+        week_follow_lapse(w, &machines[i]);
+        week_follow_absence(w, &machines[i]);
     }
     for (unsigned i = 0; i < WEEK_GUESTS; i++) {
         look_for(w, &w->guest[i]);

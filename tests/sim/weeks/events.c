@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/sim/machines/week.h"
+#include "tests/sim/weeks/week.h"
 
 #define CLOCK_WRONG_MOST (3000 * VI_HOUR)
 
@@ -10,20 +10,20 @@
 static void came_back(struct week *w, const struct machine *m)
 {
     week_disturbed(w, m);
-    week_disturbed(w, &w->all->m[w->hosts]);
+    week_disturbed(w, &machines[w->hosts]);
 }
 
 static void off(struct week *w, struct machine *m, vi_time span)
 {
     machine_power_off(m);
-    w->host[m->n].back_at = world_now(w->all->w) + span;
+    w->host[m->n].back_at = lab_now() + span;
     week_disturbed(w, m);
 }
 
 static void on(struct week *w, struct machine *m)
 {
     w->host[m->n].back_at = 0;
-    machine_power_on(m);
+    machine_start(m);
     came_back(w, m);
 }
 
@@ -41,7 +41,7 @@ static void away(struct week *w, struct machine *m)
     vi_time span = week_between(w, 2 * VI_HOUR, 40 * VI_HOUR);
     unsigned there = 0;
     for (unsigned i = 0; i < w->hosts; i++)
-        there += w->all->m[i].powered;
+        there += machines[i].host->has_power;
     if (there < 3) { /* somebody must be there to run the guests */
         reboot(w, m);
         return;
@@ -57,23 +57,22 @@ static void away(struct week *w, struct machine *m)
 static void killed(struct week *w, struct machine *m)
 {
     week_say(w, "the daemon of %s is killed", m->name);
-    machine_kill(m);
-    w->host[m->n].back_at = world_now(w->all->w) + 3 * VI_SEC;
+    host_kill_daemon(m->host);
+    w->host[m->n].back_at = lab_now() + 3 * VI_SEC;
     week_disturbed(w, m);
 }
 
 static void moves(struct week *w, struct machine *m)
 {
     week_new_address(w, m);
-    week_say(w, "%s gets the address 10.0.0.%u", m->name, m->at.ip[3]);
+    week_say(w, "%s gets the address 10.0.0.%u", m->name, m->host->at.ip[3]);
     week_disturbed(w, m);
 }
 
 static void set_clock(struct week *w, struct machine *m, vi_time wrong, vi_time span)
 {
-    m->wall = wrong;
-    m->clock_kept = false;
-    w->host[m->n].clock_at = world_now(w->all->w) + span;
+    m->host->clock_error = wrong;
+    w->host[m->n].clock_at = lab_now() + span;
     week_say(w, "the clock of %s is wrong by %.2f h", m->name, (double)wrong / (double)VI_HOUR);
     week_disturbed(w, m);
 }
@@ -126,16 +125,16 @@ static void fills(struct week *w, struct machine *m)
 {
     vi_time span = week_between(w, VI_MIN, 30 * VI_MIN);
     week_say(w, "the disk of %s is full for %.0f s", m->name, (double)span / 1e6);
-    m->disk_full = true;
-    w->host[m->n].room_at = world_now(w->all->w) + span;
+    m->host->is_disk_full = true;
+    w->host[m->n].room_at = lab_now() + span;
 }
 
 /* ---- several ---- */
 
 static void copied(struct week *w, struct machine *m)
 {
-    struct machine *spare = &w->all->m[w->hosts];
-    if (spare->powered) {
+    struct machine *spare = &machines[w->hosts];
+    if (spare->host->has_power) {
         week_say(w, "%s is scrapped", spare->name);
         machine_power_off(spare);
         return;
@@ -156,12 +155,12 @@ static void power_cut(struct week *w, struct machine *m)
     bool dhcp = week_chance(w, .5);
     (void)m;
     week_say(w, "all hosts lose power%s", dhcp ? ", and get other addresses" : "");
-    for (unsigned i = 0; i < w->all->n; i++) {
-        if (!w->all->m[i].powered)
+    for (unsigned i = 0; i < MACHINES; i++) {
+        if (!machines[i].host->has_power)
             continue;
-        off(w, &w->all->m[i], week_between(w, VI_MIN, 6 * VI_MIN));
+        off(w, &machines[i], week_between(w, VI_MIN, 6 * VI_MIN));
         if (dhcp)
-            week_new_address(w, &w->all->m[i]);
+            week_new_address(w, &machines[i]);
     }
 }
 
@@ -169,22 +168,22 @@ static void names_fail(struct week *w, struct machine *m)
 {
     vi_time span = week_between(w, VI_MIN, 20 * VI_MIN);
     (void)m;
-    w->all->names = week_chance(w, .5) ? NAMES_FAIL : NAMES_SILENT;
-    w->names_until = world_now(w->all->w) + span;
+    lab.names = week_chance(w, .5) ? NAMES_FAIL : NAMES_SILENT;
+    w->names_until = lab_now() + span;
     week_say(w, "the name server %s for %.0f s",
-             w->all->names == NAMES_FAIL ? "finds nothing" : "is silent", (double)span / 1e6);
+             lab.names == NAMES_FAIL ? "finds nothing" : "is silent", (double)span / 1e6);
 }
 
 static void parted(struct week *w, struct machine *m)
 {
     vi_time span = week_between(w, VI_MIN, 20 * VI_MIN);
-    bool side[MACHINES_MAX] = {0};
-    for (unsigned i = 0; i < w->all->n; i++)
+    bool side[MACHINES] = {0};
+    for (unsigned i = 0; i < MACHINES; i++)
         side[i] = i == m->n || week_chance(w, .3);
-    for (unsigned a = 0; a < w->all->n; a++)
-        for (unsigned b = 0; b < w->all->n; b++)
-            w->all->cut[a][b] = side[a] != side[b];
-    w->parted_until = world_now(w->all->w) + span;
+    for (unsigned a = 0; a < MACHINES; a++)
+        for (unsigned b = 0; b < MACHINES; b++)
+            lab.host[a].is_deaf_to[b] = side[a] != side[b];
+    w->parted_until = lab_now() + span;
     week_say(w, "the network is parted for %.0f s: %s%s%s%s%s on one side", (double)span / 1e6,
              side[0] ? "h1 " : "", side[1] ? "h2 " : "", side[2] ? "h3 " : "", side[3] ? "h4 " : "",
              side[4] ? "h5" : "");
@@ -218,9 +217,9 @@ void week_event(struct week *w)
  * it is switched off then, no new session ends the warning. Chance seldom brings this about. */
 void week_leave_with_wrong_clock(struct week *w)
 {
-    struct machine *m = &w->all->m[0], *newcomer = &w->all->m[w->hosts - 1];
+    struct machine *m = &machines[0], *newcomer = &machines[w->hosts - 1];
 
-    if (!m->powered || !newcomer->powered)
+    if (!m->host->has_power || !newcomer->host->has_power)
         return;
     set_clock(w, m, -CLOCK_WRONG_MOST, 3 * CERT_SKEW + 2 * WEEK_SETTLED);
     week_sleep(w, 3 * CERT_SKEW);
@@ -231,41 +230,38 @@ void week_leave_with_wrong_clock(struct week *w)
 
 void week_tend(struct week *w)
 {
-    vi_time now = world_now(w->all->w);
-    for (unsigned i = 0; i < w->all->n; i++) {
+    vi_time now = lab_now();
+    for (unsigned i = 0; i < MACHINES; i++) {
         struct week_host *h = &w->host[i];
-        struct machine *m = &w->all->m[i];
+        struct machine *m = &machines[i];
         if (h->clock_at && now >= h->clock_at) {
-            h->clock_at = m->wall = 0;
-            m->clock_kept = true;
+            h->clock_at = m->host->clock_error = 0;
             week_say(w, "the clock of %s is right again", m->name);
             week_disturbed(w, m);
         }
         if (h->room_at && now >= h->room_at) {
             h->room_at = 0;
-            m->disk_full = false;
+            m->host->is_disk_full = false;
             week_say(w, "%s has room again", m->name);
         }
         if (!h->back_at || now < h->back_at)
             continue;
-        if (!m->powered)
+        if (!m->host->has_power)
             week_say(w, "%s is on again", m->name);
         h->back_at = 0;
-        if (m->powered)
-            machine_start(m);
-        else
-            machine_power_on(m);
+        machine_start(m);
         came_back(w, m);
     }
     if (w->names_until && now >= w->names_until) {
         w->names_until = 0;
-        w->all->names = NAMES_WORK;
+        lab.names = NAMES_WORK;
         week_say(w, "the name server works again");
         week_disturbed_all(w);
     }
     if (w->parted_until && now >= w->parted_until) {
         w->parted_until = 0;
-        memset(w->all->cut, 0, sizeof w->all->cut);
+        for (struct host *h = lab.host; h < lab.host + lab.n_hosts; h++)
+            memset(h->is_deaf_to, 0, sizeof h->is_deaf_to);
         week_say(w, "the network is whole again");
         week_disturbed_all(w);
     }
@@ -273,9 +269,9 @@ void week_tend(struct week *w)
 
 bool week_pending(const struct week *w)
 {
-    vi_time soon = world_now(w->all->w) + VI_HOUR;
+    vi_time soon = lab_now() + VI_HOUR;
     bool any = w->names_until || w->parted_until;
-    for (unsigned i = 0; i < w->all->n; i++)
+    for (unsigned i = 0; i < MACHINES; i++)
         any |= w->host[i].clock_at || w->host[i].room_at ||
                (w->host[i].back_at && w->host[i].back_at < soon);
     return any;
