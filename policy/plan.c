@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/amount.h"
 #include "policy/host/host.h"
 #include "policy/place/served.h"
 
@@ -18,6 +19,7 @@ static struct place_host after_moves(const struct plan_host *h)
     x.load.lasting_pct += h->pct_after - h->is.load.demand_pct;
     x.load.demand_pct = h->pct_after;
     x.load.free_kb = h->free_after_kb > 0 ? (uint64_t)h->free_after_kb : 0;
+    x.load.disk_free_kb = h->disk_after_kb;
     x.load.draining |= h->without;
     x.age = h->known ? 0 : VI_NEVER;
     return x;
@@ -91,9 +93,17 @@ static const char *kept_here(const struct policy *p, const struct policy_plan *p
     return rule ? policy_rule_text(rule, text) : NULL;
 }
 
-/* Chooses another host as a drain does. The hosts in `chosen`, which may be NULL, count as busy. */
+/* The guests that one evaluation of a drained host sends away. They arrive before the next. */
+struct departures {
+    unsigned n;
+    struct plan_guest *guest[AT_ONCE];
+    unsigned to[AT_ONCE];
+};
+
+/* Chooses another host as a drain does. `sent` is NULL if the guest's host isn't drained. */
 static struct place_choice destination(const struct policy *p, struct policy_plan *plan,
-                                       const struct plan_guest *g, bool crowds, const bool *chosen)
+                                       const struct plan_guest *g, bool crowds,
+                                       const struct departures *sent)
 {
     struct place_guest asks = describe(p, plan, g);
 
@@ -101,8 +111,12 @@ static struct place_choice destination(const struct policy *p, struct policy_pla
     for (unsigned i = 0; i < plan->n_hosts; i++) {
         plan->after[i] = after_moves(&plan->host[i]);
         plan->after[i].load.draining |= i == g->host;
-        if (chosen) /* guests that are arriving now are there by the next evaluation */
-            plan->after[i].load.arrivals = chosen[i] ? asks.arrivals_max : 0;
+        if (sent) /* guests that are arriving now are there by the next evaluation */
+            plan->after[i].load.arrivals = 0;
+    }
+    for (unsigned i = 0; sent && i < sent->n; i++) {
+        plan->after[sent->to[i]].load.demand_pct += sent->guest[i]->pct;
+        plan->after[sent->to[i]].load.arrivals = asks.arrivals_max;
     }
     return place_for_drain(&asks, plan->after, plan->n_hosts, true);
 }
@@ -154,6 +168,8 @@ static bool move(const struct policy *p, struct policy_plan *plan, struct plan_g
     there->free_after_kb -= (int64_t)g->charged_kb;
     there->pct_after += g->pct;
     there->guests_after++;
+    if (!vi_id_equal(&g->asks.standby, &there->is.id))
+        there->disk_after_kb = vi_excess(there->disk_after_kb, g->asks.disk_kb);
     g->host = to;
     take_place(plan, g);
     return true;
@@ -271,39 +287,42 @@ static struct plan_guest *largest(struct policy_plan *plan, unsigned host, const
     return best;
 }
 
-/* One evaluation of a host that is drained. Returns false if no guest is left. */
-static bool turn(const struct policy *p, struct policy_plan *plan, unsigned host)
+/* Plays one evaluation of a host that is drained. Returns false if no guest leaves. */
+static bool evaluate(const struct policy *p, struct policy_plan *plan, unsigned host)
 {
-    bool chosen[PLAN_HOSTS] = {false}, seen[PLAN_GUESTS] = {false};
+    bool seen[PLAN_GUESTS] = {false};
+    struct departures sent = {0};
     struct plan_guest *g;
-    unsigned left = 0;
-    while (left < AT_ONCE && (g = largest(plan, host, seen))) {
+
+    while (sent.n < AT_ONCE && (g = largest(plan, host, seen))) {
         char text[POLICY_RULE_TEXT];
         const char *kept = kept_here(p, plan, g, text);
+
         seen[g - plan->guest] = true;
         if (kept) {
             stay(g, kept);
             continue;
         }
 
-        struct place_choice c = destination(p, plan, g, false, chosen);
+        struct place_choice c = destination(p, plan, g, false, &sent);
         bool crowds = !c.host && !c.busy;
         if (crowds)
-            c = destination(p, plan, g, true, chosen);
-        if (!c.host && !c.busy && left == 0) /* else the guests that have left may make way */
+            c = destination(p, plan, g, true, &sent);
+        if (!c.host && !c.busy)
             no_place(g, "no other host has room for it", c.obstacle);
         if (!c.host)
             continue;
 
-        unsigned to = (unsigned)(c.host - plan->after);
         snprintf(g->why, sizeof g->why, "its host is to be empty%s",
                  crowds ? ", and no host has free CPUs for it" : "");
-        if (!move(p, plan, g, to, false))
-            return false;
-        chosen[to] = true;
-        left++;
+        sent.guest[sent.n] = g;
+        sent.to[sent.n++] = (unsigned)(c.host - plan->after);
     }
-    return left > 0;
+
+    for (unsigned i = 0; i < sent.n; i++)
+        if (!move(p, plan, sent.guest[i], sent.to[i], false))
+            return false;
+    return sent.n > 0;
 }
 
 static void empty(const struct policy *p, struct policy_plan *plan)
@@ -313,7 +332,7 @@ static void empty(const struct policy *p, struct policy_plan *plan)
         more = false;
         for (unsigned i = 0; i < plan->n_hosts; i++)
             if (plan->host[i].without && plan->host[i].known)
-                more |= turn(p, plan, i);
+                more |= evaluate(p, plan, i);
     }
 }
 
@@ -329,8 +348,7 @@ static unsigned bins_of(const struct policy *p, const struct policy_plan *plan,
         if (!h->known || h->without || h->is.load.draining)
             continue;
         memset(b, 0, sizeof *b);
-        b->id = h->is.id;
-        b->free_kb = h->free_after_kb > 0 ? (uint64_t)h->free_after_kb : 0;
+        b->is = after_moves(h);
         b->free_pct =
             h->is.load.capacity_pct > h->pct_after ? h->is.load.capacity_pct - h->pct_after : 0;
         b->arrivals = ENVMOVE_GUESTS;
@@ -449,6 +467,7 @@ void policy_plan(const struct policy *p, struct policy_plan *plan)
     for (unsigned i = 0; i < plan->n_hosts; i++) {
         plan->host[i].free_after_kb = (int64_t)plan->host[i].is.load.free_kb;
         plan->host[i].pct_after = plan->host[i].is.load.demand_pct;
+        plan->host[i].disk_after_kb = plan->host[i].is.load.disk_free_kb;
         plan->host[i].guests_after = plan->host[i].is.load.guests;
     }
     for (unsigned i = 0; i < plan->n_guests; i++)

@@ -47,7 +47,8 @@ struct plan_host {
     bool known;       /* the host has answered; otherwise it accepts no guests and keeps its own */
     bool without;     /* the question is what happens without this host */
     double pct_after; /* CPU that its guests want */
-    int64_t free_after_kb; /* < 0: the host is short */
+    int64_t free_after_kb;  /* < 0: the host is short */
+    uint64_t disk_after_kb; /* used by the planner */
     unsigned guests_after;
 };
 

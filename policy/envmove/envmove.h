@@ -420,10 +420,8 @@ bool envmove_next(const struct envmoves *s, unsigned *pos, struct envmove_view *
 /* ---- the plan (plan.c): pure arithmetic, for whoever wants it ------------------------ */
 
 struct envmove_bin {
-    struct vi_id id;
-    uint64_t free_kb;
-    double free_pct;
-    uint32_t speed;
+    struct place_host is;
+    double free_pct;   /* the CPU that the plan may give away */
     unsigned arrivals; /* how many more guests it can take at the same time */
     unsigned n;        /* guests that may be moved within the domain */
     struct envmove_guest guest[ENVMOVE_SEEN];

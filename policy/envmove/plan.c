@@ -95,8 +95,7 @@ static bool may_be(const struct planner *p, const struct vi_id *guest, const str
 
     struct place_guest asks = {.env = *env, .rules = {.rule = p->rules->rule, .n = p->rules->n}};
     policy_rule_tag(guest, asks.tag);
-    return !place_permits(&asks, &(struct place_host){.id = p->ids[bin].id}).reason &&
-           apart(p, guest, env, bin);
+    return !place_permits(&asks, &p->ids[bin].is).reason && apart(p, guest, env, bin);
 }
 
 static bool takes(const struct planner *p, const struct envmove_item *it, unsigned bin)
@@ -122,7 +121,7 @@ static void load(struct planner *p, const struct envmove_bin *bins)
     memset(p->bin, 0, sizeof p->bin);
     for (unsigned i = 0; i < p->n_bins; i++) {
         struct work *w = &p->bin[i];
-        w->kb = bins[i].free_kb;
+        w->kb = bins[i].is.load.free_kb;
         w->pct = bins[i].free_pct;
         w->arrivals = bins[i].arrivals;
         for (unsigned k = 0; k < bins[i].n && k < ENVMOVE_SEEN; k++)
@@ -158,7 +157,7 @@ static void prepare(struct planner *p, const struct envmove_bin *bins)
     double pct = 0;
     uint64_t kb = 0;
     for (unsigned i = 0; i < p->n_bins; i++) {
-        kb += bins[i].free_kb / p->n_bins;
+        kb += bins[i].is.load.free_kb / p->n_bins;
         pct += bins[i].free_pct > 0 ? bins[i].free_pct / p->n_bins : 0;
     }
     p->mean_kb = kb > 0 ? kb : 1;
@@ -249,17 +248,18 @@ static bool clear(struct planner *p, unsigned b, const bool *taken, const struct
     return true;
 }
 
-/* Its former host needs only the changes of its disks. Otherwise a faster host is better, and then
- * more room. */
+/* An item's former host needs only the changes of its disks, as a standby does. Within a tier, a
+ * faster host is better, and then more room. */
 static bool is_better(const struct planner *p, const struct envmove_item *it, unsigned bin,
                       unsigned than)
 {
-    bool is_former = vi_id_equal(&p->ids[bin].id, &it->former);
+    const struct place_guest asks = {.standby = it->former};
+    const struct place_host *a = &p->ids[bin].is, *b = &p->ids[than].is;
 
-    if (!vi_id_is_zero(&it->former) && (is_former || vi_id_equal(&p->ids[than].id, &it->former)))
-        return is_former;
+    if (place_tier(&asks, a) != place_tier(&asks, b))
+        return place_tier(&asks, a) < place_tier(&asks, b);
 
-    double faster = served_speed(p->ids[bin].speed, p->ids[than].speed);
+    double faster = served_speed(a->load.speed, b->load.speed);
     if (faster > 1 || faster < 1)
         return faster > 1;
     return room_of(p, &p->bin[bin]) > room_of(p, &p->bin[than]);

@@ -193,10 +193,12 @@ static unsigned bins_of(const struct envmoves *s, struct envmove_room *r,
         if (!k->answered[i])
             continue;
         r->bins[n++] = k->host[i];
-        b->id = k->host[i];
-        b->free_kb = e->free_kb > 0 ? (uint64_t)e->free_kb : 0;
+        b->is = (struct place_host){.id = k->host[i]};
+        if (!s->cfg.hooks.load || !s->cfg.hooks.load(s->cfg.hooks.arg, &b->is.id, &b->is.load))
+            b->is.load = (struct policy_load){0};
+        b->is.load.free_kb = e->free_kb > 0 ? (uint64_t)e->free_kb : 0;
         b->free_pct = e->free_pct + served_limit_pct(e->capacity_pct) - e->capacity_pct;
-        b->speed = e->speed;
+        b->is.load.speed = e->speed;
         b->arrivals = s->cfg.arrivals;
         b->n = e->n < ENVMOVE_SEEN ? e->n : ENVMOVE_SEEN;
         memcpy(b->guest, e->guest, b->n * sizeof e->guest[0]);

@@ -52,7 +52,7 @@ unsigned survey_hosts(struct survey_host *all, unsigned n, struct vi_id *out, un
 
 struct ranked {
     const struct survey_domain *d;
-    double times; /* how often the need would fit there, by CPU or memory, whichever is scarcer */
+    double times;
 };
 
 static int by_times(const void *a, const void *b)
@@ -67,12 +67,8 @@ unsigned survey_domains(struct survey_domain *all, unsigned n, uint64_t kb, doub
     struct ranked *r = n ? calloc(n, sizeof *r) : NULL;
     unsigned kept = 0;
     for (unsigned i = 0; r && i < n; i++) {
-        double free_pct = all[i].capacity_pct / SERVED_ENOUGH - all[i].demand_pct;
-        if (all[i].free_kb < kb || free_pct < pct)
-            continue;
-        r[kept].d = &all[i];
-        r[kept++].times =
-            fmin((double)all[i].free_kb / (double)(kb ? kb : 1024), free_pct / (pct > 0 ? pct : 1));
+        r[kept] = (struct ranked){&all[i], place_rank_domain(&all[i].is, kb, pct)};
+        kept += r[kept].times >= 1;
     }
     if (kept > 0)
         qsort(r, kept, sizeof r[0], by_times);

@@ -8,6 +8,7 @@
 
 #include "policy/envmove/envmove.h"
 #include "policy/host/host.h"
+#include "policy/place/domain.h"
 
 /* ---- which hosts, which domains ---- */
 
@@ -25,11 +26,9 @@ unsigned survey_hosts(struct survey_host *all, unsigned n, struct vi_id *out, un
 
 struct survey_domain { /* another domain, from its latest summary */
     struct vi_id id;
-    uint64_t free_kb;
-    double capacity_pct, demand_pct;
+    struct place_domain is;
 };
-/* Lists the domains that may have this much room. They are sorted by how often the need fits into
- * what is free, of CPU or memory, whichever is less. Sorts `all`. */
+/* Lists the domains that may have this much room. The best by place_rank_domain() come first. */
 unsigned survey_domains(struct survey_domain *all, unsigned n, uint64_t kb, double pct,
                         struct vi_id *out, unsigned most);
 

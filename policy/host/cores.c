@@ -100,7 +100,7 @@ static double best_gain(struct policy *p, vi_time now, const struct guest_state 
         double with_it = gain(p, g, &q.id, &q.load);
         q.age = 0; /* the choice asks for a new summary if it needs one */
         if (with_it > most && !policy_peer_unfit(p, now, g, &q, &asks) &&
-            !policy_io_unfit(p, g, &q.load, ""))
+            !policy_io_unfit(p, g, &q.load, false))
             most = with_it;
     }
     return most;
@@ -128,7 +128,7 @@ void cores_consider(struct policy *p, vi_time now)
     }
 
     if (best) {
-        policy_probe(p, now, best, NULL, policy_only_to(best), CORES_REASON);
+        policy_probe(p, now, best, NULL, policy_only_to(best), MOVE_FOR_CORES, CORES_REASON);
         p->choosing.cost = payoff_precaution_cost(p, best);
         p->choosing.gain = most + p->choosing.cost;
     }

@@ -2,7 +2,6 @@
  * and the best of those that say yes gets it. */
 #include <math.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "policy/host/cores.h"
 #include "policy/host/job/capacity.h"
@@ -84,7 +83,8 @@ static unsigned receiver_last(const struct policy *p, struct guest_state *g, uns
                               unsigned n)
 {
     const struct choosing *c = &p->choosing;
-    bool must_leave = c->for_cpu || c->for_memory || !strncmp(c->mends, "rule ", strlen("rule "));
+    bool must_leave =
+        c->for_cpu || c->for_memory || c->motive == MOVE_FOR_RULE || c->motive == MOVE_FOR_TOGETHER;
     unsigned kept = 0;
 
     if (must_leave && (n == 1 || g->asked_in_vain))
@@ -146,14 +146,7 @@ static const char *io_unfit(const struct policy *p, const struct guest_state *g,
 
     if (c->for_cpu && c->needs.crowds && is_silent && policy_only_sends_much(there))
         l.io.saturated[IO_SENT] = false;
-    return policy_io_unfit(p, g, &l, c->mends);
-}
-
-/* `together` gives way to a shortage, so a guest that crowded for it would leave again. */
-static bool mends_firm_rule(const struct choosing *c)
-{
-    return !strncmp(c->mends, "rule ", strlen("rule ")) &&
-           !strstr(c->mends, policy_rule_kind_text(POLICY_RULE_TOGETHER));
+    return policy_io_unfit(p, g, &l, c->motive == MOVE_FOR_IO);
 }
 
 /* Returns NULL if the migration that is being decided pays with that host, or why it doesn't. */
@@ -163,18 +156,20 @@ static const char *pays_not(const struct policy *p, const struct guest_state *g,
     const struct choosing *c = &p->choosing;
     bool is_narrow =
         served_limit_pct(place_capacity_pct(there)) < compare_least_host_pct(p, &g->in.uuid);
-    if (is_narrow && !mends_firm_rule(c))
+    if (is_narrow && c->motive != MOVE_FOR_RULE)
         return "it has fewer CPUs than the guest has vCPUs";
 
     const char *busy = io_unfit(p, g, there);
-    if (!busy && !strcmp(c->mends, CORES_REASON))
-        return cores_unfit(p, g, host, there);
-    if (!busy && !strcmp(c->mends, SPEED_REASON))
-        return speed_unfit(p, g, host, there);
-    if (!busy && !strcmp(c->mends, GATHER_REASON))
-        return gather_unfit(p, g, host, there);
-    if (busy || c->mends[0])
+    if (busy)
         return busy;
+
+    switch (c->motive) {
+    case MOVE_FOR_CORES: return cores_unfit(p, g, host, there);
+    case MOVE_FOR_SPEED: return speed_unfit(p, g, host, there);
+    case MOVE_FOR_JOB: return gather_unfit(p, g, host, there);
+    case MOVE_FOR_SHORTAGE: break;
+    default: return NULL;
+    }
 
     double net = gain_there(p, g, there) - c->cost;
     if (net <= 0)
@@ -237,7 +232,8 @@ static bool may_crowd(const struct policy *p, const struct guest_state *g)
 {
     const struct choosing *c = &p->choosing;
 
-    return !c->needs.crowds && (mends_firm_rule(c) || (c->for_cpu && compare_may_crowd(p, g)));
+    return !c->needs.crowds &&
+           (c->motive == MOVE_FOR_RULE || (c->for_cpu && compare_may_crowd(p, g)));
 }
 
 static unsigned find_hosts(struct policy *p, vi_time now, struct guest_state *g,
@@ -287,14 +283,15 @@ static void ask_some(struct policy *p, vi_time now, const struct guest_state *g,
 
 /* Looks for a host, for the gain and the cost in p->choosing. */
 static void ask_hosts(struct policy *p, vi_time now, struct guest_state *g,
-                      const struct vi_id *only, const char *mends)
+                      const struct vi_id *only, enum move_motive motive, const char *text)
 {
     struct choosing *c = &p->choosing;
     unsigned fit[POLICY_PEERS], n;
     policy_needs_of(g, &c->needs);
-    snprintf(c->mends, sizeof c->mends, "%s", mends);
+    c->motive = motive;
+    snprintf(c->motive_text, sizeof c->motive_text, "%s", text);
     /* A job may fill a host beyond its range. pays_not() sees to it that the guest fits. */
-    c->needs.crowds = !strcmp(mends, SPEED_REASON) || !strcmp(mends, GATHER_REASON);
+    c->needs.crowds = motive == MOVE_FOR_SPEED || motive == MOVE_FOR_JOB;
     n = find_hosts(p, now, g, only, fit);
     if (n == 0 && policy_seek_waits(p, now))
         return;
@@ -303,7 +300,7 @@ static void ask_hosts(struct policy *p, vi_time now, struct guest_state *g,
         n = fitting(p, now, g, only, fit);
     }
     if (n == 0) {
-        if (!mends[0])
+        if (motive == MOVE_FOR_SHORTAGE)
             g->no_place_until = now + (policy_shortage_lasts(p) ? NO_PLACE_LASTING : NO_PLACE);
         policy_refuse(p, now, g, POLICY_NO_ROOM);
         return;
@@ -312,14 +309,15 @@ static void ask_hosts(struct policy *p, vi_time now, struct guest_state *g,
 }
 
 void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
-                  const struct guest_state *hungry, const struct vi_id *only, const char *mends)
+                  const struct guest_state *hungry, const struct vi_id *only,
+                  enum move_motive motive, const char *text)
 {
     p->choosing.precaution = false;
-    p->choosing.for_cpu = !hungry && !mends[0];
+    p->choosing.for_cpu = !hungry && motive == MOVE_FOR_SHORTAGE;
     p->choosing.for_memory = hungry != NULL;
     p->choosing.gain = payoff_gain(p, g, hungry);
     p->choosing.cost = payoff_cost(p, g);
-    ask_hosts(p, now, g, only, mends);
+    ask_hosts(p, now, g, only, motive, text);
 }
 
 void policy_probe_ahead(struct policy *p, vi_time now, struct guest_state *g)
@@ -328,7 +326,7 @@ void policy_probe_ahead(struct policy *p, vi_time now, struct guest_state *g)
     p->choosing.for_cpu = p->choosing.for_memory = false;
     p->choosing.gain = payoff_precaution_gain(p, g);
     p->choosing.cost = payoff_precaution_cost(p, g);
-    ask_hosts(p, now, g, policy_only_to(g), "");
+    ask_hosts(p, now, g, policy_only_to(g), MOVE_FOR_SHORTAGE, "");
 }
 
 static const char *reason(struct policy *p, const struct guest_state *g)
@@ -400,10 +398,11 @@ void policy_decide_move(struct policy *p, vi_time now)
         return;
     }
     policy_note(g, &c->peer[best], why);
-    d = c->mends[0] ? policy_decide(p, now, g, POLICY_MOVE, "%s should migrate for %s", g->in.name,
-                                    c->mends)
-                    : policy_decide(p, now, g, POLICY_MOVE, "%s should migrate: %s", g->in.name,
-                                    reason(p, g));
+    d = c->motive != MOVE_FOR_SHORTAGE
+            ? policy_decide(p, now, g, POLICY_MOVE, "%s should migrate for %s", g->in.name,
+                            c->motive_text)
+            : policy_decide(p, now, g, POLICY_MOVE, "%s should migrate: %s", g->in.name,
+                            reason(p, g));
     if (d) {
         policy_number(d, "needs_mib", (double)c->needs.kb / 1024);
         policy_number(d, "needs_pct", c->needs.pct);

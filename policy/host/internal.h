@@ -51,11 +51,10 @@ struct guest_job {
 
 struct host_io {
     struct io_host was;
-    bool migrated;                 /* a migration was under way since then */
-    double rate[IO_KINDS];         /* bytes per second */
-    uint32_t above[IO_KINDS];      /* a bit for each evaluation: it was used up to `saturation` */
-    unsigned lasted[IO_KINDS];     /* evaluations in a row in which it counted as saturated */
-    char reason[POLICY_RULE_TEXT]; /* of the latest choice that was made because of that */
+    bool migrated;             /* a migration was under way since then */
+    double rate[IO_KINDS];     /* bytes per second */
+    uint32_t above[IO_KINDS];  /* a bit for each evaluation: it was used up to `saturation` */
+    unsigned lasted[IO_KINDS]; /* evaluations in a row in which it counted as saturated */
 };
 
 struct dom0_use {
@@ -249,6 +248,18 @@ struct guest_state {
 };
 
 /* A migration that is being decided: hosts were asked for room. */
+/* Why balancing wants a guest to migrate. */
+enum move_motive {
+    MOVE_FOR_SHORTAGE, /* of CPU or memory, now or before long */
+    MOVE_FOR_RULE,
+    MOVE_FOR_TOGETHER, /* that rule gives way to a shortage, so the guest crowds no host for it */
+    MOVE_FOR_IO,
+    MOVE_FOR_TRAFFIC,
+    MOVE_FOR_CORES,
+    MOVE_FOR_SPEED,
+    MOVE_FOR_JOB
+};
+
 struct choosing {
     bool active;
     struct vi_id guest;
@@ -258,8 +269,8 @@ struct choosing {
     bool for_memory; /* memory is short */
     bool asks_all;   /* no other host has room by its summary */
     bool for_cpu;    /* CPU is short */
-    /* The rule that this migration mends; "": there is another reason. */
-    char mends[POLICY_RULE_TEXT];
+    enum move_motive motive;
+    char motive_text[POLICY_RULE_TEXT]; /* for people; "" for a shortage */
     unsigned n;
     struct vi_id peer[PROBES];
     int state[PROBES]; /* 0: no answer yet, 1: there is room, -1: there isn't */
@@ -466,13 +477,13 @@ void policy_history_keep(struct policy *p, const struct guest_state *g);
 bool policy_would_return(const struct policy *p, vi_time now, const struct guest_state *g,
                          const struct vi_id *host);
 /* io.c: measures after the guests of a snapshot are taken; finds a guest that should leave a
- * saturated host; returns NULL, or why a host can't take the guest's traffic. `reason` is that of
- * the migration, as policy_probe() got it. */
+ * saturated host; returns NULL, or why a host can't take the guest's traffic. `relieves`: the guest
+ * leaves because of that traffic. */
 void policy_io_measure(struct policy *p, vi_time now, const struct policy_snapshot *s);
 bool policy_only_sends_much(const struct policy_load *l); /* nothing else is saturated */
 void policy_consider_io(struct policy *p, vi_time now);
 const char *policy_io_unfit(const struct policy *p, const struct guest_state *g,
-                            const struct policy_load *there, const char *reason);
+                            const struct policy_load *there, bool relieves);
 /* measure.c: the CPU time that a guest used or waited for since the last full evaluation, which was
  * span_ns ago; and as much of that as a cap allows. */
 double policy_runnable(const struct guest_state *g, const struct policy_guest *in, double span_ns);
@@ -612,7 +623,7 @@ const char *policy_peer_unfit(struct policy *p, vi_time now, const struct guest_
 void policy_note(struct guest_state *g, const struct vi_id *peer, const char *text);
 void policy_refuse(struct policy *p, vi_time now, struct guest_state *g, const char *why);
 /* For mend.c: returns NULL, or why the guest stays; asks hosts for room. `only`: just that
- * one, or NULL for any. `mends`: the rule that is the reason. */
+ * one, or NULL for any. `text` tells people the motive. */
 const char *policy_stays(struct policy *p, vi_time now, const struct guest_state *g);
 /* The same for a guest that no rule and no order sends away, so its migration must pay. */
 const char *policy_rather_stays(struct policy *p, vi_time now, const struct guest_state *g);
@@ -625,7 +636,8 @@ bool policy_swaps(const struct guest_state *g, const struct vi_id *host);
 /* Has that host the guest's only replica? One lost pool would take both there. */
 bool policy_receives(const struct guest_state *g, const struct vi_id *host);
 void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
-                  const struct guest_state *hungry, const struct vi_id *only, const char *mends);
+                  const struct guest_state *hungry, const struct vi_id *only,
+                  enum move_motive motive, const char *text);
 /* The same as a precaution. */
 void policy_probe_ahead(struct policy *p, vi_time now, struct guest_state *g);
 /* Chooses among the answers that have come. */

@@ -98,9 +98,8 @@ static double takes(const struct policy *p, const struct guest_state *g, unsigne
 }
 
 const char *policy_io_unfit(const struct policy *p, const struct guest_state *g,
-                            const struct policy_load *there, const char *reason)
+                            const struct policy_load *there, bool relieves)
 {
-    bool relieves = reason[0] && !strcmp(reason, p->io.reason);
     if (policy_saturated(there))
         return policy_saturated(there);
     if (relieves && !there->io.known)
@@ -171,6 +170,7 @@ static struct guest_state *to_leave(struct policy *p, vi_time now, unsigned k)
 
 void policy_consider_io(struct policy *p, vi_time now)
 {
+    char text[POLICY_RULE_TEXT];
     struct guest_state *best = NULL;
     for (unsigned k = 0; !p->io.migrated && k < IO_KINDS; k++) {
         struct guest_state *g =
@@ -178,12 +178,11 @@ void policy_consider_io(struct policy *p, vi_time now)
         if (!g || (best && best->io.tried_at <= g->io.tried_at))
             continue;
         best = g;
-        snprintf(p->io.reason, sizeof p->io.reason, "its traffic: this host's %s is saturated",
-                 device[k]);
+        snprintf(text, sizeof text, "its traffic: this host's %s is saturated", device[k]);
     }
     if (!best)
         return;
-    policy_probe(p, now, best, NULL, policy_only_to(best), p->io.reason);
+    policy_probe(p, now, best, NULL, policy_only_to(best), MOVE_FOR_IO, text);
     /* A host that only observes keeps to its suggestion, and doesn't name all guests in turn. */
     if (!p->choosing.active && !p->seeking)
         best->io.tried_at = now;

@@ -186,5 +186,7 @@ void policy_consider_mend(struct policy *p, vi_time now)
     if (!rule)
         return; /* the rule isn't broken at this moment */
     p->mended_at = now;
-    policy_probe(p, now, g, NULL, vi_id_is_zero(&to) ? NULL : &to, RULE_TEXT_OF(rule));
+    policy_probe(p, now, g, NULL, vi_id_is_zero(&to) ? NULL : &to,
+                 rule->kind == POLICY_RULE_TOGETHER ? MOVE_FOR_TOGETHER : MOVE_FOR_RULE,
+                 RULE_TEXT_OF(rule));
 }

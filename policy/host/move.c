@@ -357,7 +357,7 @@ void policy_consider_move(struct policy *p, vi_time now)
     if (!g && !hungry && !leaving && !p->cfg.pack && take_precaution(p, now))
         return;
     if (g)
-        policy_probe(p, now, g, hungry, policy_only_to(g), "");
+        policy_probe(p, now, g, hungry, policy_only_to(g), MOVE_FOR_SHORTAGE, "");
     else if (!hungry && !cpu_short) {
         policy_consider_mend(p, now);
         if (!p->choosing.active)

@@ -217,7 +217,7 @@ static bool fits(struct policy *p, vi_time now, const struct guest_state *g,
     q.load.free_kb = b->free_kb;
     q.load.arrivals = 0;
     return place_fits(asks, &q) && place_tier(asks, &q) <= PLACE_TIER_USUAL &&
-           !policy_would_return(p, now, g, &q.id) && !policy_io_unfit(p, g, &q.load, "");
+           !policy_would_return(p, now, g, &q.id) && !policy_io_unfit(p, g, &q.load, false);
 }
 
 /* Returns the fullest of the largest hosts that have room, or NULL. */

@@ -274,5 +274,5 @@ void policy_consider_gather(struct policy *p, vi_time now)
     p->gathered_at = now;
     snprintf(text, sizeof text, "its traffic: %.1f MB/s with guests there",
              policy_talk_with(p, who, &to) / 1e6);
-    policy_probe(p, now, who, NULL, &to, text);
+    policy_probe(p, now, who, NULL, &to, MOVE_FOR_TRAFFIC, text);
 }

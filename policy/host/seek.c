@@ -40,7 +40,8 @@ static bool fits(struct policy *p, const struct guest_state *g, const struct pla
                  const struct place_host *q)
 {
     return place_fits(asks, q) &&
-           (p->load.draining || !policy_io_unfit(p, g, &q->load, p->choosing.mends));
+           (p->load.draining ||
+            !policy_io_unfit(p, g, &q->load, p->choosing.motive == MOVE_FOR_IO));
 }
 
 bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,

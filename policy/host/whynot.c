@@ -66,7 +66,7 @@ unsigned policy_send_reasons(struct policy *p, vi_time now, const struct vi_id *
     /* A host that is saturated already says so itself. */
     if (p->cfg.peer && p->cfg.peer(p->cfg.peers_arg, now, peer, &there) &&
         !policy_saturated(&there.load))
-        n = add(out, n, most, policy_io_unfit(p, g, &there.load, ""));
+        n = add(out, n, most, policy_io_unfit(p, g, &there.load, false));
 
     /* The peer tells by itself whether it has room. */
     const struct place_guest asks = policy_describe(p, g, &(struct policy_needs){0});

@@ -8,6 +8,18 @@
 #define LEAST_ABROAD 0.65 /* of their demand */
 #define CLEARLY      1.2
 
+double place_rank_domain(const struct place_domain *d, uint64_t kb, double pct)
+{
+    double limit_pct = d->capacity_pct / SERVED_ENOUGH;
+
+    if (d->free_kb < kb)
+        return 0;
+    if (d->claimed_pct + pct > limit_pct)
+        return served_part(limit_pct, d->claimed_pct + pct);
+    return fmax(1, fmin((double)d->free_kb / (double)(kb ? kb : 1024),
+                        (limit_pct - d->claimed_pct) / fmax(pct, 1)));
+}
+
 /* Returns the part of its demand that the slowest guest would get, against that speed, or 0 if a
  * guest finds no host. */
 static double slowest_on(const struct place_guest *g, unsigned guests, struct place_site site,
@@ -54,12 +66,9 @@ unsigned place_domain(const struct place_guest *g, unsigned guests, struct place
     unsigned best = n;
 
     for (unsigned i = 0; i < n; i++) {
-        const struct place_domain *d = &others[i];
-        double wanted_pct = d->claimed_pct + 100.0 * g->vcpus * guests;
-        double times = d->capacity_pct / SERVED_ENOUGH / wanted_pct;
+        double times = place_rank_domain(&others[i], g->kb * guests, 100.0 * g->vcpus * guests);
 
-        if (d->free_kb >= g->kb * guests && times > most &&
-            is_enough(fmin(times, 1), home.slowest)) {
+        if (times > most && is_enough(fmin(times, 1), home.slowest)) {
             most = times;
             best = i;
         }

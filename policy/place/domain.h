@@ -12,6 +12,11 @@ struct place_domain {
     double capacity_pct, claimed_pct;
 };
 
+/* Ranks a domain for guests that need so much together: the higher, the better. From 1 on, that is
+ * how often their memory and CPU fit into what is free. Below 1, it is the part of their demand
+ * that all guests there would get, and 0 if the memory lacks. */
+double place_rank_domain(const struct place_domain *d, uint64_t kb, double pct);
+
 /* The best hosts of one domain, without planned guests. */
 struct place_site {
     unsigned n;

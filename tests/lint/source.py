@@ -31,6 +31,17 @@ SEARCHES_OPTIONS = re.compile(r"\bstrstr\([\w.>-]*options,")
 # A sentence is for people, and may be reworded. Only those of other programs, and those of peer/base/phrases.h, have no code beside them.
 SEARCHES_SENTENCE = re.compile(r'\bstrstr\([\w.>-]*\b(why|detail|error|refusal|sentence), (""|(?!PHRASE_)[A-Z])')
 
+# Only the matcher decides which host may take a guest, and which is best. Its parts that would make a second chooser stay in it,
+# and only the files in CHOOSERS apply it to a list of hosts by a loop of their own.
+MATCHER = "policy/place/"
+OF_MATCHER = re.compile(r"\b(policy_rule_against|place_by_\w+)\s*\(")
+FILTERS = re.compile(r"\b(place_filter|place_fits|place_permits|place_is_better|place_request_filter|place_slots)\s*\(")
+COMPARES_MEMORY = re.compile(r"(?<!\bp->)load(\.|->)free_kb\s*[<>]=?\s")  # p->load is the policy's own host
+CHOOSERS = ("policy/plan.c", "policy/envmove/plan.c", "policy/sleep/plan.c", "policy/turns/",
+            *(f"policy/host/{name}.c" for name in "destination drain order pack seek whynot growth/borrowed job/gather".split()),
+            *(f"peer/daemon/{name}.c" for name in ("places/rules", "protect/hosts", "provision/visitors")),
+            "peer/daemon/provision/place/")
+
 MAX_FILE, MAX_FUNCTION, MAX_LINE = 800, 70, 100
 LIVE_ON_MOST = 285  # variables that keep their value between calls: they hide state, and the number may only fall
 LIVES_ON = re.compile(r"^\s+static (?!const\b)(?!inline\b)[^()]*(;|=)")
@@ -66,6 +77,11 @@ def check(path, text, say):
         m = STEP.search(line)
         if m and line[0] in " \t" and path.startswith("peer/") and not path.startswith(STEPS[m.group(1)]):
             say(n, f"{m.group(1)}() is called by {' and '.join(STEPS[m.group(1)])} only")
+        if not path.startswith((MATCHER, "tests/")):
+            if m := OF_MATCHER.search(line):
+                say(n, f"{m.group(1)}() belongs to the matcher: use place_choose() or place_permits()")
+            if (FILTERS.search(line) or COMPARES_MEMORY.search(line)) and not path.startswith(CHOOSERS):
+                say(n, f"a second chooser of hosts: use place_choose(), and see {MATCHER}README.md")
         if SEARCHES_OPTIONS.search(line) and not path.startswith("tests/"):
             say(n, "use hv_option() or guest_has_fact() to search a guest's options")
         if SEARCHES_SENTENCE.search(line) and not path.startswith("tests/"):

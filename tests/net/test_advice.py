@@ -17,6 +17,7 @@ ELSEWHERE = {
     "conflict": "net/test_isolation.py no warning any more",
     "copy": "net/test_copies.py join --new",
     "crashed": "net/test_protect_off.py def crashes",
+    "create": "operator/status_cases.py def a_host_that_cannot_create_guests_is_avoided",
     "datapath": "net/test_rates.py the warning ends",
     "devices": "net/test_meddling.py no warning after what it says is done",
     "drain": "net/test_drain.py no warning",

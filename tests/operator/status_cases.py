@@ -71,6 +71,28 @@ def a_removal_waits_for_a_host_without_nodes(world):
         clock.sleep(60)
 
 
+@case
+def a_host_that_cannot_create_guests_is_avoided(world):
+    """A job that has its turn there gives the place back. Other orders go elsewhere once the host has warned."""
+    first = world.home[0]
+    must(world, first, f"env create probe --guests 1 {SMALL} --run-time 1h")
+    broken = host_of(world, "probe-1")
+    must(world, first, "env remove probe --force")
+    clock.sleep(90)
+    fault = Path(broken.dir, "sim", "create.fault")
+    fault.write_text("all")
+
+    must(world, first, f"env create job --guests 1 {SMALL} --run-time 1h")
+    clock.sleep(FOLLOWED)
+    assert any("failed to create job-1" in text for text in call(broken.socket, "status", {})["warnings"])
+    must(world, first, f"env create e --guests 3 {SMALL}")
+    assert broken not in {host_of(world, name) for name in ("job-1", "e-1", "e-2", "e-3")}
+
+    fault.unlink()
+    clock.sleep(11 * 60)
+    assert not call(broken.socket, "status", {})["warnings"]
+
+
 def replace_disk(world, host, guest, disk):
     """By a volume of which Violin knows nothing."""
     host.sim(f"block-detach {guest} {disk}")

@@ -73,6 +73,11 @@ static const struct advice all[] = {
      "Free some memory with `violin migrate`: Violin takes none that is in use. Set a guest that "
      "is paused or in no environment with `xl mem-set` and `xl sched-credit2`.",
      NULL},
+    {"create", false,
+     "Other hosts get new guests first, until one is created here or ten minutes pass.",
+     "If the guest boots on other hosts, look into this host's `xl dmesg` and /var/log/xen. "
+     "`violin drain` keeps guests away until it is repaired.",
+     NULL},
     {"oom", false, "A program in the guest has lost its work, or a service is down.",
      "`violin todo` says if the guest's maximum is too low, and `violin guests` why it can't grow. "
      "The guest's `dmesg` names the process, and a cgroup whose limit it has met.",

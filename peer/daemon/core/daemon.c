@@ -232,6 +232,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_NAMESAKE] = "namesake",
                                                [WARN_EDIT] = "edit",
                                                [WARN_LOST] = "xl",
+                                               [WARN_CREATE] = "create",
                                                [WARN_RULE] = "rule",
                                                [WARN_GIVEN] = "given",
                                                [WARN_HALTED] = "halted",

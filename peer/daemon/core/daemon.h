@@ -149,6 +149,7 @@ enum warning {
     WARN_RECOVERY,   /* recovered guests are kept apart from their originals */
     WARN_EDIT,       /* a guest was started without its edit, because libxl has refused that */
     WARN_LOST,       /* an edit and `xl` have changed a guest, and one of the changes is lost */
+    WARN_CREATE,     /* this host has just failed to create a new guest */
     WARN_RULE,       /* a rule is broken, or has no effect */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */
     WARN_RESTART,    /* changed settings wait for a restart */

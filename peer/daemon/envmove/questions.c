@@ -142,9 +142,7 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
             daemon_now() - f->heard > FEDERATION_STALE)
             continue;
         federation_domain_key(&all[n].id, f->trust.with.domain);
-        all[n].free_kb = s->memory_free_mib * 1024;
-        all[n].capacity_pct = s->cpu_pct;
-        all[n++].demand_pct = s->cpu_used_pct;
+        all[n++].is = (struct place_domain){s->memory_free_mib * 1024, s->cpu_pct, s->cpu_used_pct};
     }
     return survey_domains(all, n, kb, pct, out, most);
 }

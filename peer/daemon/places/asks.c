@@ -150,6 +150,8 @@ static void request_of(struct daemon *d, const struct vi_id *env, struct place_g
 void places_request(void *daemon, const struct vi_id *env, struct place_guest *nodes, unsigned n,
                     size_t bytes, struct place_request *out)
 {
-    list.n = 0;
+    VI_ASSERT(n > 0 && nodes->n_exclusions <= PLACE_GUESTS);
+    for (list.n = 0; list.n < nodes->n_exclusions; list.n++)
+        list.of[list.n] = nodes->exclusion[list.n];
     request_of(daemon, env, nodes, n, bytes, out);
 }

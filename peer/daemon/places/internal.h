@@ -49,7 +49,7 @@ struct places {
 /* Each refusal and each kind of CPU is listed once at most, so there is always space. */
 struct exclusions {
     unsigned n;
-    struct place_exclusion of[PLACES_REFUSALS + PLACES_OFFERS + 1];
+    struct place_exclusion of[PLACES_REFUSALS + PLACES_OFFERS + 1 + PLACE_GUESTS];
 };
 
 /* cpus.c: adds the kinds of CPU and Xen to which a guest of this host can't migrate. */

@@ -186,8 +186,8 @@ unsigned places_exclusions_of_new(struct daemon *d, const struct place_host *fro
  * adds its size. */
 struct place_guest places_asks(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
                                const char *name);
-/* Calls place_request_of() for nodes that don't run, with the environment's exclusions and all
- * hosts that are known here. */
+/* Calls place_request_of() for nodes that don't run, with the first node's exclusions, the
+ * environment's, and all hosts that are known here. */
 void places_request(void *daemon, const struct vi_id *env, struct place_guest *nodes, unsigned n,
                     size_t bytes, struct place_request *out);
 /* Describes the environment's nodes that run on this host, for a migration. */

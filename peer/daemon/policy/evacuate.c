@@ -60,8 +60,16 @@ static void needs_here(struct daemon *d, const struct env *e, uint64_t *kb, doub
     }
 }
 
-/* Returns one of the domains that might take the environment: each nth gives the next one, round
- * and round. NULL: there is none, and why has the reason of the last one. */
+static double rank_of(struct daemon *d, const char *domain, uint64_t kb, double pct)
+{
+    const struct federation_summary *s = &federation_find(d, domain)->view.summary;
+    const struct place_domain is = {s->memory_free_mib * 1024, s->cpu_pct, s->cpu_used_pct};
+
+    return place_rank_domain(&is, kb, pct);
+}
+
+/* Returns one of the domains that might take the environment: the best for an `nth` of 0, and then
+ * each in turn. NULL: there is none, and why has the reason of the last one. */
 static const char *domain_for(struct daemon *d, const struct env *e, unsigned nth, char *why,
                               size_t cap)
 {
@@ -77,10 +85,15 @@ static const char *domain_for(struct daemon *d, const struct env *e, unsigned nt
         if (!strcmp(domain, d->me.cert.domain))
             continue;
         refused = federation_refuses_env(d, e, domain, kb, pct, text, sizeof text);
-        if (refused)
+        if (refused) {
             snprintf(why, cap, "%s doesn't take it either: %s", domain, refused);
-        else
-            fit[n++] = domain;
+            continue;
+        }
+
+        unsigned at = n++;
+        for (; at > 0 && rank_of(d, fit[at - 1], kb, pct) < rank_of(d, domain, kb, pct); at--)
+            fit[at] = fit[at - 1];
+        fit[at] = domain;
     }
     return n ? fit[nth % n] : NULL;
 }

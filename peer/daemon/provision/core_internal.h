@@ -268,6 +268,8 @@ struct provision_away {
     char tried[PROVISION_DOMAINS][PROVISION_DOMAIN];
 };
 
+#define PROVISION_RETURNS 3 /* of a MAKE's place to the queue; then it fails */
+
 /* A MAKE's or START's dealings with the queue. */
 struct provision_turn {
     struct turn_request request;     /* of kind NONE while it has no wish */
@@ -278,6 +280,10 @@ struct provision_turn {
     bool is_noted;             /* its record says that it waits */
     vi_time since, since_wall; /* it has waited, by both clocks */
     vi_time again, describe_at;
+    unsigned returns;  /* how often it has given its place back */
+    bool has_returned; /* that is why it waits now */
+    unsigned n_excluded;
+    struct place_exclusion excluded[PROVISION_RETURNS]; /* hosts that have let it down */
 };
 
 /* How far a START is with the choice of its hosts. */
@@ -511,6 +517,10 @@ void provision_turn_tick(struct provision *m, vi_time now, struct provision_job 
 void provision_turn_end(struct provision *m, struct provision_job *j);
 /* Completes a waiting job that was read from its record. */
 void provision_turn_resume(struct provision *m, vi_time now, struct provision_job *j);
+/* For a MAKE that has begun to drop its guests: lets it wait for another place, if it has a turn
+ * and other hosts might do. `culprit`, which may be NULL, isn't used again. */
+void provision_return_place(struct provision_job *j, const struct vi_id *culprit,
+                            enum place_reason reason);
 /* NULL: it has got none. */
 const struct turn_place *provision_turn_place(const struct provision_job *j);
 

@@ -6,7 +6,7 @@
  *   MAKING    PLANNED is written. Every host makes its guest and leaves it paused.
  *   RUNNING   COMMITTED is written. Every host starts its guest, or makes it again if it is lost.
  *   DROPPING  Nothing was committed. Every host is told to forget its guest. If the job has
- *             failed in another domain, PLACING follows again. */
+ *             failed in another domain, or gives its turn's place back, PLACING follows again. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>
@@ -300,8 +300,11 @@ static void making(struct provision_job *j, vi_time now, struct provision_item *
     t->again = now + (t->done ? REMIND : provision_rest(j, now));
     if (a->state == GUEST_NONE)
         fail(j, now, t, "another command has removed it, or its host was restarted meanwhile");
-    else if (a->state == GUEST_FAILED || a->state == GUEST_REFUSED)
+    else if (a->state == GUEST_FAILED || a->state == GUEST_REFUSED) {
         fail(j, now, t, a->why[0] ? a->why : "its host could not make it");
+        if (!t->head)
+            provision_return_place(j, &t->host, PLACE_FAILED);
+    }
 }
 
 static void running(struct provision *m, struct provision_job *j, vi_time now,
@@ -391,15 +394,27 @@ void provision_job_what(struct provision *m, const struct provision_question *q,
 
 /* ---- phases ---- */
 
+/* Returns a host that has refused a node, or NULL. */
+static const struct vi_id *refuser_of(const struct provision_job *j)
+{
+    for (const struct provision_job_host *h = j->host; h < j->host + j->n_hosts; h++)
+        if (h->refused)
+            return &h->h.id;
+    return NULL;
+}
+
 static void find_places(struct provision *m, vi_time now, struct provision_job *j)
 {
     char why[PROVISION_WHY];
     int err = provision_place(m, now, j, why);
 
-    if (err && err != VI_EAGAIN)
+    if (err && err != VI_EAGAIN) {
         give_up(j, now, why);
-    else if (now - j->since > PROVISION_PLACING_MOST)
+        if (!j->item[0].head || j->item[0].placed)
+            provision_return_place(j, refuser_of(j), PLACE_REFUSED);
+    } else if (now - j->since > PROVISION_PLACING_MOST) {
         give_up(j, now, "the hosts didn't say in time whether they have room");
+    }
 }
 
 /* Takes the outcome of a census. What it finds is no fault of the nodes' domain. */

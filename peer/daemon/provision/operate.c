@@ -85,10 +85,25 @@ static int check(struct operation *o)
     return host_hypervisor(o->d)->ops->can_create(host_hypervisor(o->d), &o->desc, on_checked, o);
 }
 
+/* The warning is in the host's summary, too, so that other hosts get new guests first. */
+static void note_creation(const struct operation *o, int err, const char *detail)
+{
+    bool may_pass = err == VI_EAGAIN || err == VI_EEXIST || err == VI_EFULL || err == VI_ECANCELED;
+
+    if (!err) {
+        daemon_warn(o->d, WARN_CREATE, NULL);
+    } else if (!o->kept && !may_pass) {
+        daemon_warn(o->d, WARN_CREATE, "this host has failed to create %s: %s", o->desc.name,
+                    detail[0] ? detail : vi_strerror(err));
+        daemon_warning_lapses(o->d, WARN_CREATE);
+    }
+}
+
 static void on_created(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
 {
     (void)domid; /* the core takes both from the hypervisor's list */
     (void)kb;
+    note_creation(arg, err, detail);
     ended(arg, err, detail);
 }
 

@@ -93,7 +93,7 @@ void gather_consider(struct policy *p, vi_time now)
             !gather_unfit(p, g, &to->id, &to->load)) {
             struct vi_id host = to->id;
 
-            policy_probe(p, now, g, NULL, &host, GATHER_REASON);
+            policy_probe(p, now, g, NULL, &host, MOVE_FOR_JOB, GATHER_REASON);
             return;
         }
     }

@@ -105,7 +105,7 @@ void speed_consider(struct policy *p, vi_time now)
     }
 
     if (best) {
-        policy_probe(p, now, best, NULL, policy_only_to(best), SPEED_REASON);
+        policy_probe(p, now, best, NULL, policy_only_to(best), MOVE_FOR_SPEED, SPEED_REASON);
         p->choosing.gain = most + p->choosing.cost;
     }
     if (!p->seeking)

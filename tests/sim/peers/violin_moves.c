@@ -135,8 +135,8 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
 
         if (d == h->m.domain || !v->version || !v->heard || vn_now(h) - v->heard > FEDERATION_STALE)
             continue;
-        all[n++] =
-            (struct survey_domain){h->v->domain_id[d], v->free_kb, v->capacity_pct, v->demand_pct};
+        all[n++] = (struct survey_domain){h->v->domain_id[d],
+                                          {v->free_kb, v->capacity_pct, v->demand_pct}};
     }
     return survey_domains(all, n, kb, pct, out, most);
 }

@@ -1,4 +1,4 @@
-/* Where simulated peers make a new environment's guests. policy/place/domain.h decides, as for
+/* Where simulated peers make a new environment's guests. policy/place/ decides, as for
  * `violin env create`, from the summaries and views that one host has. Making them takes no time.
  */
 #include <stdlib.h>

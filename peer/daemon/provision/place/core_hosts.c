@@ -101,6 +101,8 @@ struct place_guest provision_asks(const struct provision *m, const struct provis
     g.crowds = true;
     g.receiver = provision_terms_of(m, j).receiver;
     g.env = j->env;
+    g.exclusion = j->turn.excluded;
+    g.n_exclusions = t->head ? 0 : j->turn.n_excluded;
     g.rules = rules_of(m, j);
     policy_rule_tag(&t->uuid, g.tag);
     return g;
@@ -148,8 +150,19 @@ static bool suits_turn(const struct provision_job *j, const struct provision_ite
     return t->head ? h->load.free_kb >= (h->planned + slots + 1) * j->spec.kb : slots > 0;
 }
 
-/* Which hosts a guest tries. Each wish is given up in turn, from the first on. */
+/* Which hosts a guest tries. Each wish is given up in turn. */
 enum wish { WITH_COMPANIONS, IN_TURN, ANYWHERE };
+
+/* A node leaves its turn's place only if that can't be given back any more, and only for CPUs that
+ * no guest claims. */
+static bool may_leave_place(const struct provision_job *j, const struct provision_item *t,
+                            const struct place_host *h)
+{
+    unsigned free_cpus = place_whole_cpus(&h->load, place_claimed_pct(&h->load));
+
+    return t->head ||
+           (j->turn.returns == PROVISION_RETURNS && free_cpus >= (h->planned + 1) * j->spec.vcpus);
+}
 
 static unsigned list_hosts(const struct provision_job *j, const struct provision_item *t,
                            const struct place_guest *g, enum wish wish, struct place_host *out)
@@ -160,7 +173,7 @@ static unsigned list_hosts(const struct provision_job *j, const struct provision
         const struct place_host h = with_planned(j, g, j->host[i].h);
 
         if (!j->host[i].refused && !(t->refused >> i & 1) &&
-            (wish > IN_TURN || suits_turn(j, t, &h)) &&
+            (suits_turn(j, t, &h) || (wish > IN_TURN && may_leave_place(j, t, &h))) &&
             (wish > WITH_COMPANIONS || policy_rule_companions(&g->rules, &g->env, g->tag, &h.id)))
             out[n++] = h;
     }
@@ -289,6 +302,11 @@ static int has_no_host(const struct provision_job *j, const struct provision_ite
 
     if (rule[0])
         snprintf(why, sizeof why, "%s keeps it from the hosts where there is room", rule);
+    else if (!last_said(j, t)[0] && j->turn.n_excluded)
+        return vi_fail(VI_EFULL, out, PROVISION_WHY, "%s",
+                       j->turn.excluded[j->turn.n_excluded - 1].text);
+    else if (!last_said(j, t)[0] && provision_turn_place(j) && !t->head)
+        snprintf(why, sizeof why, "the hosts of its turn have no room for it any more");
     else if (!last_said(j, t)[0])
         no_room(j, t, why, sizeof why);
     else
@@ -370,20 +388,21 @@ static void number_in_blocks(const struct provision *m, struct provision_job *j)
         node[i].host = j->host[host[i]].h.id;
 }
 
-/* Returns whether a rule may keep the guest from a host, so that it has less choice than others. */
-static bool is_ruled(const struct provision *m, const struct provision_job *j,
-                     const struct provision_item *t)
+/* Returns a number that is the lower, the less choice the guest has. The head's is 0. */
+static uint64_t freedom_of(const struct provision *m, const struct provision_job *j,
+                           const struct provision_item *t)
 {
     const struct place_guest g = provision_asks(m, j, t);
-    bool is = policy_rule_spreads(&g.rules, &g.env, g.tag);
+    uint64_t hosts = 0;
 
-    for (unsigned i = 0; !is && g.rules.n && i < j->n_hosts; i++)
-        is = place_permits(&g, &j->host[i].h).reason;
-    return is;
+    for (const struct provision_job_host *h = j->host; h < j->host + j->n_hosts; h++)
+        hosts += suits_turn(j, t, &h->h) && !place_permits(&g, &h->h).reason;
+
+    bool is_spread = policy_rule_spreads(&g.rules, &g.env, g.tag);
+    return t->head ? 0 : 1 + 4 * hosts + (is_spread ? 0 : 2) + (g.kb < j->spec.kb);
 }
 
-/* Nodes with rules go first, and then the largest, since the others might take the last room of a
- * host. */
+/* Guests with little choice go first, since the others might take the last room of a host. */
 static int place_all(struct provision *m, struct provision_job *j, char why[PROVISION_WHY])
 {
     bool is_first_try = j->kind == PROVISION_MAKE && !has_placed_nodes(j);
@@ -391,14 +410,13 @@ static int place_all(struct provision *m, struct provision_job *j, char why[PROV
 
     if (j->kind == PROVISION_START)
         place_those_that_stay(m, j);
-    for (struct provision_item *t = j->item; !err && t < j->item + j->n; t++)
-        if (t->head || (!t->placed && is_ruled(m, j, t)))
-            err = place_guest(m, j, t, why);
-    for (struct provision_item *t = j->item; !err && t < j->item + j->n; t++)
-        if (size_of(j, t).kb == j->spec.kb)
-            err = place_guest(m, j, t, why);
-    for (struct provision_item *t = j->item; !err && t < j->item + j->n; t++)
-        err = place_guest(m, j, t, why);
+
+    uint64_t freedom[PROVISION_GUESTS + 1], most = 0;
+    for (unsigned i = 0; i < j->n; i++)
+        most = vi_greater(most, freedom[i] = j->item[i].placed ? 0 : freedom_of(m, j, &j->item[i]));
+    for (uint64_t level = 0; level <= most; level++)
+        for (unsigned i = 0; !err && i < j->n; i++)
+            err = freedom[i] == level ? place_guest(m, j, &j->item[i], why) : 0;
 
     if (!err && is_first_try)
         number_in_blocks(m, j);

@@ -11,7 +11,9 @@
 #include <string.h>
 
 #include "peer/base/amount.h"
+#include "peer/base/assert.h"
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 
 #define WISH_EVERY     (200 * VI_MSEC)
 #define DESCRIBE_EVERY (5 * VI_SEC) /* since rules and hosts may change */
@@ -131,7 +133,7 @@ static void describe_needs(const struct provision *m, struct provision_job *j)
         place_request_of(&r->needs, nodes, n, NULL, 0, bytes);
 }
 
-/* A MAKE waits a second time only after another domain has let it down. */
+/* A MAKE waits again after it has given its place back, or another domain has let it down. */
 static void wish(struct provision *m, vi_time now, struct provision_job *j)
 {
     struct provision_turn *t = &j->turn;
@@ -142,7 +144,8 @@ static void wish(struct provision *m, vi_time now, struct provision_job *j)
     }
     memcpy(&t->request.attempt, j->id.b, sizeof t->request.attempt);
     t->request.attempt += t->tries;
-    t->request.was_refused = j->kind == PROVISION_MAKE ? t->tries > 1 : j->away.retries;
+    t->request.was_refused =
+        j->kind == PROVISION_MAKE ? t->tries > 1 && !t->has_returned : j->away.retries;
     t->request.waited_s = (uint32_t)((now - t->since) / VI_SEC);
     m->cfg.hooks.wish(m->cfg.hooks.arg, &j->env, &t->request, t->nodes_in);
 }
@@ -175,6 +178,7 @@ static void stop_waiting(struct provision *m, vi_time now, struct provision_job 
         j->away.retries = false;
     }
     j->turn.has_come = has_come;
+    j->turn.has_returned = false;
 }
 
 static void heed_verdict(struct provision *m, vi_time now, struct provision_job *j)
@@ -245,4 +249,37 @@ void provision_turn_resume(struct provision *m, vi_time now, struct provision_jo
 const struct turn_place *provision_turn_place(const struct provision_job *j)
 {
     return j->turn.has_come && j->turn.verdict.is.place.n ? &j->turn.verdict.is.place : NULL;
+}
+
+/* Returns how many nodes the hosts could hold without other guests, but for the excluded ones. */
+static uint64_t count_slots(const struct provision_job *j)
+{
+    const struct place_guest g = {.exclusion = j->turn.excluded,
+                                  .n_exclusions = j->turn.n_excluded};
+    uint64_t slots = 0;
+
+    for (const struct provision_job_host *h = j->host; h < j->host + j->n_hosts; h++)
+        if (!place_permits(&g, &h->h).reason)
+            slots += vi_lesser(place_whole_cpus(&h->h.load, 0) / j->spec.vcpus,
+                               h->h.load.total_kb / j->spec.kb);
+    return slots;
+}
+
+void provision_return_place(struct provision_job *j, const struct vi_id *culprit,
+                            enum place_reason reason)
+{
+    struct provision_turn *t = &j->turn;
+
+    VI_ASSERT(j->kind == PROVISION_MAKE && j->phase == JOB_DROPPING);
+    if (!provision_turn_place(j) || j->away.retries || t->returns == PROVISION_RETURNS)
+        return;
+
+    t->returns++;
+    if (culprit) {
+        struct place_exclusion *x = &t->excluded[t->n_excluded++];
+
+        *x = (struct place_exclusion){*culprit, .reason = reason};
+        (void)vi_text_add(x->text, sizeof x->text, "%s", j->why);
+    }
+    j->away.retries = t->has_returned = count_slots(j) >= provision_count_nodes(j);
 }

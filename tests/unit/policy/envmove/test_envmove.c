@@ -28,8 +28,8 @@ static char why[ENVMOVE_WHY];
 static void bin(unsigned i, uint64_t free_kb, double free_pct)
 {
     memset(&bins[i], 0, sizeof bins[i]);
-    id_of(&bins[i].id, 1, i);
-    bins[i].free_kb = free_kb;
+    id_of(&bins[i].is.id, 1, i);
+    bins[i].is.load.free_kb = free_kb;
     bins[i].free_pct = free_pct;
     bins[i].arrivals = ENVMOVE_GUESTS;
 }
@@ -56,7 +56,7 @@ static void carry_out(unsigned n_bins, const struct envmove_item *items, unsigne
     } where[ENVMOVE_HOSTS * ENVMOVE_SEEN];
     unsigned guests = 0;
     for (unsigned i = 0; i < n_bins; i++) {
-        kb[i] = bins[i].free_kb;
+        kb[i] = bins[i].is.load.free_kb;
         pct[i] = bins[i].free_pct;
         for (unsigned k = 0; k < bins[i].n; k++) {
             where[guests].id = bins[i].guest[k].uuid;
@@ -131,7 +131,7 @@ static void test_by_rules(void **state)
         assert_int_not_equal(plan.place[0], plan.place[1]);
         if (round)
             assert_int_equal(plan.place[0], 1);
-        rule[1].host = bins[0].id;
+        rule[1].host = bins[0].is.id;
         rule[1].n = 0;
         name_guest(&rule[1], &items[0].guest);
         rules.n = 2;

@@ -42,10 +42,10 @@ static void test_hosts_by_what_is_scarcer(void **unused)
 
 static void test_domains_that_might_have_room(void **unused)
 {
-    struct survey_domain all[] = {{ph_id('d', 0), 4000, 1000, 700}, /* CPU for 300 */
-                                  {ph_id('d', 1), 9000, 1000, 900}, /* too little CPU */
-                                  {ph_id('d', 2), 900, 1000, 0},    /* too little memory */
-                                  {ph_id('d', 3), 2500, 1000, 100}};
+    struct survey_domain all[] = {{ph_id('d', 0), {4000, 1000, 700}}, /* CPU for 300 */
+                                  {ph_id('d', 1), {9000, 1000, 900}}, /* too little CPU */
+                                  {ph_id('d', 2), {900, 1000, 0}},    /* too little memory */
+                                  {ph_id('d', 3), {2500, 1000, 100}}};
     struct vi_id out[4], want[] = {ph_id('d', 3), ph_id('d', 0)};
     (void)unused;
     assert_int_equal(survey_domains(all, 4, 1000, 200, out, 4), 2);

@@ -25,7 +25,7 @@ static void set_up(void)
                                 .n = 1,
                                 .n_hosts = 1,
                                 .item = {{.placed = true, .host = {{1}}}},
-                                .host = {{.h.id = {{1}}, .planned = 1}}};
+                                .host = {{.h.id = {{1}}}}};
 }
 
 static void no_phase(void)
@@ -65,10 +65,6 @@ static void no_host(void)
 {
     j->phase = JOB_RUNNING;
     j->item[0].placed = false;
-}
-static void not_planned(void)
-{
-    j->host[0].planned = 0;
 }
 static void many_questions(void)
 {
@@ -115,7 +111,6 @@ static const struct {
     {waits_with_lock, "a job waits for its turn, and keeps others from the lock"},
     {not_written, "guests are made for a job that a restart would forget"},
     {no_host, "a guest is to be made or set, and it has no host"},
-    {not_planned, "a host's planned guests are not those that are placed there"},
     {many_questions, "a job asks more hosts at once than it may"},
     {two_jobs, "an environment has two jobs"},
     {never_again, "something is under way, and no time is set to go on with it"},

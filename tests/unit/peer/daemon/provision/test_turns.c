@@ -7,6 +7,7 @@
 #define ABROAD (HOSTS - 1) /* the host of the domain `away` */
 
 static struct queue {
+    bool is_busy_afterwards; /* a second attempt has to wait */
     bool has_run_time, away_refuses;
     struct provision_verdict verdict;
     struct turn_request wish; /* the latest */
@@ -27,6 +28,8 @@ static void wish(void *arg, const struct vi_id *env, const struct turn_request *
     (void)arg, (void)env;
     if (r->was_refused && r->attempt != queue.wish.attempt)
         queue.verdict = (struct provision_verdict){.why = "no answer"};
+    if (queue.is_busy_afterwards && queue.wish.kind && r->attempt != queue.wish.attempt)
+        queue.verdict = (struct provision_verdict){.why = "other jobs have the CPUs"};
     queue.wish = *r;
     queue.wished_at = w.now;
     snprintf(queue.nodes_in, sizeof queue.nodes_in, "%s", domain);
@@ -75,12 +78,22 @@ static bool always_open(void *arg, const struct vi_id *env)
     return w.env_known;
 }
 
+static void request(void *arg, const struct vi_id *env, struct place_guest *nodes, unsigned n,
+                    size_t bytes, struct place_request *out)
+{
+    struct place_host known[PROVISION_HOSTS];
+
+    (void)env;
+    place_request_of(out, nodes, n, known, (unsigned)candidates(arg, NULL, known, NULL), bytes);
+}
+
 static void add_queue(struct provision_hooks *h)
 {
     h->is_job = is_job;
     h->wish = wish;
     h->verdict = verdict;
     h->wall = wall;
+    h->request = request;
     h->candidates = hosts_of_domain;
     h->is_abroad = is_abroad;
     h->made_abroad = made_abroad;
@@ -194,6 +207,25 @@ static void test_it_waits_and_is_made_at_its_place(void **state)
     assert_true(guests_on(2) >= GUESTS);
 }
 
+static void test_a_place_is_given_back_if_its_host_refuses(void **state)
+{
+    (void)state;
+    w.host[2].no_image = true;
+    turn_comes_on(2);
+    queue.is_busy_afterwards = true;
+    begin(GUESTS, false);
+
+    waits_on(0, 100 * VI_SEC);
+    assert_true(!queue.wish.was_refused);
+    assert_int_equal(
+        place_request_filter(&queue.wish.needs, &(struct place_host){.id = w.host[2].id}),
+        PLACE_REFUSED);
+    turn_comes_on(1);
+    ends(NULL);
+    assert_int_equal(guests_on(1), GUESTS);
+}
+
+/* A representative that knows no exclusions gives the same place again and again. */
 static void test_others_take_the_nodes_that_a_host_refuses(void **state)
 {
     (void)state;
@@ -474,6 +506,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         IN_A_WORLD(test_it_waits_and_is_made_at_its_place),
         IN_A_WORLD(test_others_take_the_nodes_that_a_host_refuses),
+        IN_A_WORLD(test_a_place_is_given_back_if_its_host_refuses),
         IN_A_WORLD(test_making_waits_on_after_a_restart),
         IN_A_WORLD(test_starting_waits_on_after_a_restart),
         IN_A_WORLD(test_a_cancel_ends_the_wish),
