@@ -1,5 +1,5 @@
 /* Disk hours against the truth, while guests migrate and stop, daemons are killed, and hosts lose
- * power. The machines of tests/sim/machines/usage.c, which does that for CPU and memory, have no
+ * power. The machines of tests/sim/weeks/usage.c, which does that for CPU and memory, have no
  * disks. */
 #include <math.h>
 
