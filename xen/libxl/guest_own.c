@@ -12,12 +12,27 @@ static bool is_about(uint64_t present, uint64_t set, uint64_t slack)
     return present <= set && set - present <= slack;
 }
 
+static bool explains(const struct own_value *v, uint64_t present, uint64_t slack)
+{
+    return is_about(present, v->had, slack) || is_about(present, v->gets, slack);
+}
+
+bool own_value_inherit(struct own_value *v, const struct own_value *brought, uint64_t present,
+                       uint64_t slack)
+{
+    if (explains(v, present, slack) || !explains(brought, present, slack))
+        return false;
+
+    *v = *brought;
+    return true;
+}
+
 bool own_value_seen(struct own_value *v, uint64_t present, uint64_t slack)
 {
     if (present == v->had && present == v->gets)
         return false;
 
-    if (!is_about(present, v->had, slack) && !is_about(present, v->gets, slack))
+    if (!explains(v, present, slack))
         v->own = present;
     v->had = v->gets = present;
     return true;

@@ -21,6 +21,10 @@ struct guest_own {
 
 /* Takes the present value, which may be up to `slack` less than was set. True: *v has changed. */
 bool own_value_seen(struct own_value *v, uint64_t present, uint64_t slack);
+/* Replaces *v by the note that a new domain has brought along, if only that one has the present
+ * value. Returns whether it has done so. */
+bool own_value_inherit(struct own_value *v, const struct own_value *brought, uint64_t present,
+                       uint64_t slack);
 
 #define GUEST_OWN_TEXT 96
 void guest_own_format(const struct guest_own *o, char out[GUEST_OWN_TEXT]);

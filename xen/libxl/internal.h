@@ -478,6 +478,10 @@ int backend_present(struct backend *lx, uint32_t domid, const struct vi_id *uuid
 /* The same as libxl stored it when the guest was made. False: there is none. */
 bool backend_stored(struct backend *lx, uint32_t domid, libxl_domain_config *c);
 bool backend_store(struct backend *lx, uint32_t domid, libxl_domain_config *c);
+/* Puts a note into the stored configuration, which `xl` takes along when it saves, migrates or
+ * reboots the guest. The next domain then has the note in /local/domain/DOMID/KEY, which the guest
+ * can't write. A NULL text removes the note. */
+bool backend_store_note(struct backend *lx, uint32_t domid, const char *key, const char *text);
 
 /* ---- device_model.c */
 /* Does an HVM guest's device model keep it from migrating? Then why says it. */

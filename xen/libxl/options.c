@@ -78,8 +78,9 @@ static void take_store(struct leaving *l, const struct option *o, json_t *v)
     json_object_foreach(v, key, e)
     {
         const char *text = json_string_value(e);
-        if (!strcmp(key, OPTION_LEVEL_KEY))
-            continue; /* the peer says it anew */
+        if (!strcmp(key, OPTION_LEVEL_KEY) || !strcmp(key, OPTION_OWN_KEY) ||
+            !strcmp(key, OPTION_SLOWED_KEY))
+            continue; /* the peer says these anew */
         if (text && vi_text_is_printable(text) && o->ok(key))
             append(l, o, key, text);
         else

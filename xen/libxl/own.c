@@ -1,12 +1,16 @@
 /* Keeps the memory and the weight that an operator gave each domain (guest_own.h) in xenstore,
  * where they outlive the agent. A guest's note goes by its UUID, because a reboot hands the present
- * values to a new domain. The scheduler's rate limit is kept in the same way. */
+ * values to a new domain. The scheduler's rate limit is kept in the same way.
+ *
+ * `xl save` and `xl migrate` hand on the present values, too, and xenstore ends with the host's
+ * reboot. So the guest's configuration has a copy of the note, which goes wherever they go. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
+#include "xen/libxl/options.h"
 
 #define DOM0_NODE       "/violin/dom0"
 #define RATE_LIMIT_NODE "/violin/rate-limit"
@@ -47,23 +51,59 @@ static uint32_t weight_of(struct backend *lx, uint32_t domid)
 
 /* ---- guests */
 
+static void copy_to_configuration(struct backend *lx, const struct backend_dom *dom)
+{
+    char text[GUEST_OWN_TEXT];
+
+    guest_own_format(&dom->own, text);
+    if (!backend_store_note(lx, dom->domid, OPTION_OWN_KEY, text))
+        vi_log(VI_LOG_DEBUG, "xen", "%s has no configuration in which to note its own weight",
+               dom->name);
+}
+
+/* Finds the note of a domain that this agent sees for the first time. Returns whether xenstore
+ * lacks it. */
+static bool recall(struct backend *lx, struct backend_dom *dom, uint64_t kb, uint32_t weight)
+{
+    char *text = backend_xs_read(lx, "/local/domain/%u/" OPTION_OWN_KEY, dom->domid);
+    struct guest_own *o = &dom->own, brought;
+    struct guest_memory m;
+    bool has_boot_note = backend_memory_kept(lx, &dom->uuid, &m);
+
+    (void)guest_own_parse(&brought, text);
+    free(text);
+
+    /* A running guest may have only the note of its boot memory. */
+    if (!load(lx, &dom->uuid, o) && has_boot_note && m.domid == dom->domid)
+        o->kb = (struct own_value){m.boot_kb, kb, kb};
+
+    bool brings_kb = own_value_inherit(&o->kb, &brought.kb, kb, BALLOON_NEAR);
+    if (brings_kb && !has_boot_note)
+        backend_memory_keep(lx, &dom->uuid, dom->domid, o->kb.own);
+    return (weight && own_value_inherit(&o->weight, &brought.weight, weight, 0)) || brings_kb;
+}
+
 bool backend_own_seen(struct backend *lx, struct backend_dom *dom, uint64_t kb, uint32_t weight)
 {
     struct guest_own *o = &dom->own;
-    struct guest_memory m;
-
     if (!kb)
         return false;
-    /* A running guest may have only the note of its boot memory. */
-    if (!o->weight.own && !load(lx, &dom->uuid, o) && backend_memory_kept(lx, &dom->uuid, &m) &&
-        m.domid == dom->domid)
-        o->kb = (struct own_value){m.boot_kb, kb, kb};
 
+    bool is_new = !o->weight.own, has_news = is_new && recall(lx, dom, kb, weight);
+    const struct guest_own was = *o;
     if (!weight)
         weight = o->weight.had ? (uint32_t)o->weight.had : HV_WEIGHT;
-    bool resized = own_value_seen(&o->kb, kb, BALLOON_NEAR);
-    if (own_value_seen(&o->weight, weight, 0) || resized)
+    has_news |= own_value_seen(&o->kb, kb, BALLOON_NEAR);
+    has_news |= own_value_seen(&o->weight, weight, 0);
+
+    if (has_news)
         (void)store(lx, &dom->uuid, o);
+
+    /* The operator may set a value that the former copy has as Violin's. After an upgrade, there is
+     * no copy yet. */
+    bool is_changed = o->kb.own != kb || o->weight.own != weight;
+    if (is_new ? is_changed : o->kb.own != was.kb.own || o->weight.own != was.weight.own)
+        copy_to_configuration(lx, dom);
     return true;
 }
 
@@ -77,7 +117,11 @@ bool backend_own_write(struct backend *lx, struct backend_dom *dom, uint64_t *fi
 {
     if (!backend_own_look(lx, dom))
         return false;
+
+    bool is_news = *field != value;
     *field = value;
+    if (is_news)
+        copy_to_configuration(lx, dom);
     return store(lx, &dom->uuid, &dom->own);
 }
 
@@ -92,6 +136,8 @@ void backend_own_built(const struct backend_op *op, uint64_t own_kb)
     (void)store(op->lx, &op->uuid, &o);
     if (dom)
         dom->own = o;
+    if (dom && o.kb.own != kb)
+        copy_to_configuration(op->lx, dom);
 }
 
 void backend_own_forget(struct backend *lx, const struct vi_id *uuid)

@@ -3,19 +3,38 @@
  * libxl_retrieve_domain_configuration() asks QEMU how many CPUs it emulates, and a QEMU that hangs
  * lets it wait for 10 s. The agent can't stand still for so long. So this reads what libxl has
  * stored when the guest was made, and corrects it by what xenstore and Xen say now. */
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "xen/libxl/internal.h"
 
-bool backend_stored(struct backend *lx, uint32_t domid, libxl_domain_config *c)
+#define NOTE_ATTEMPTS 3
+
+/* Returns the stored configuration as JSON, which the caller frees, or NULL. */
+static char *stored_json(struct backend *lx, uint32_t domid)
 {
     uint8_t *json = NULL;
     int len = 0;
-    bool good = libxl_userdata_retrieve(lx->ctx, domid, "libxl-json", &json, &len) == 0 && json &&
-                len > 0 && !json[len - 1] &&
-                libxl_domain_config_from_json(lx->ctx, c, (const char *)json) == 0;
+    if (libxl_userdata_retrieve(lx->ctx, domid, "libxl-json", &json, &len) == 0 && json &&
+        len > 0 && !json[len - 1])
+        return (char *)json;
+
+    free(json);
+    return NULL;
+}
+
+static bool store_json(struct backend *lx, uint32_t domid, const char *json)
+{
+    return json && libxl_userdata_store(lx->ctx, domid, "libxl-json", (const uint8_t *)json,
+                                        (int)strlen(json) + 1) == 0;
+}
+
+bool backend_stored(struct backend *lx, uint32_t domid, libxl_domain_config *c)
+{
+    char *json = stored_json(lx, domid);
+    bool good = json && libxl_domain_config_from_json(lx->ctx, c, json) == 0;
 
     free(json);
     return good;
@@ -24,10 +43,47 @@ bool backend_stored(struct backend *lx, uint32_t domid, libxl_domain_config *c)
 bool backend_store(struct backend *lx, uint32_t domid, libxl_domain_config *c)
 {
     char *json = libxl_domain_config_to_json(lx->ctx, c);
-    bool good = json && libxl_userdata_store(lx->ctx, domid, "libxl-json", (const uint8_t *)json,
-                                             (int)strlen(json) + 1) == 0;
+    bool good = store_json(lx, domid, json);
 
     free(json);
+    return good;
+}
+
+/* Returns the configuration with the note, which the caller frees, or NULL. */
+static char *with_note(const char *json, const char *key, const char *text)
+{
+    json_t *root = json_loads(json, 0, NULL), *c_info = json_object_get(root, "c_info");
+
+    if (!json_object_get(c_info, "xsdata"))
+        (void)json_object_set_new(c_info, "xsdata", json_object());
+
+    json_t *data = json_object_get(c_info, "xsdata");
+    (void)json_object_del(data, key);
+    bool good = data && (!text || !json_object_set_new(data, key, json_string(text)));
+    if (good && !json_object_size(data))
+        (void)json_object_del(c_info, "xsdata");
+
+    char *changed = good ? json_dumps(root, JSON_COMPACT) : NULL;
+    json_decref(root);
+    return changed;
+}
+
+/* libxl has no public lock for this. So the configuration is read again just before it is replaced,
+ * in case that `xl` has added a device to it meanwhile. */
+bool backend_store_note(struct backend *lx, uint32_t domid, const char *key, const char *text)
+{
+    bool is_overtaken = true, good = false;
+
+    for (int attempt = 0; is_overtaken && attempt < NOTE_ATTEMPTS; attempt++) {
+        char *was = stored_json(lx, domid), *next = was ? with_note(was, key, text) : NULL;
+        char *is = next ? stored_json(lx, domid) : NULL;
+
+        is_overtaken = is && strcmp(is, was) != 0;
+        good = is && !is_overtaken && store_json(lx, domid, next);
+        free(was);
+        free(next);
+        free(is);
+    }
     return good;
 }
 

@@ -2,22 +2,27 @@
  *
  * A note in xenstore has both caps, and is written first, so that the next agent can lift the cap
  * if this one dies. The note is kept by UUID: if the guest reboots meanwhile, xl gives the new
- * domain the cap that the old one had. A cap that somebody else has set since then stays. */
+ * domain the cap that the old one had. A cap that somebody else has set since then stays.
+ * A copy in the guest's configuration follows it through `xl save` and `xl migrate`. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
+#include "xen/libxl/options.h"
 #include "xen/libxl/pulses.h"
 
-#define NOTE_NODE "/tool/violin/slowed/%s"
+#define NOTE_NODE    "/tool/violin/slowed/%s"
+#define BROUGHT_NODE "/local/domain/%u/" OPTION_SLOWED_KEY
 
 void backend_slow_recall(struct backend *lx, struct backend_dom *dom)
 {
     char *text = backend_xs_read(lx, NOTE_NODE, UUID_TEXT_OF(&dom->uuid));
     uint64_t own, slowed;
 
+    if (!text)
+        text = backend_xs_read(lx, BROUGHT_NODE, dom->domid);
     if (text && guest_pair_parse(text, &own, &slowed) == 0) {
         dom->own_cap = (uint32_t)own;
         dom->slowed = (uint32_t)slowed;
@@ -32,6 +37,7 @@ static bool note(struct backend *lx, struct backend_dom *dom, uint32_t own, uint
     snprintf(text, sizeof text, "%u %u", own, slowed);
     if (!backend_xs_write(lx, text, NOTE_NODE, UUID_TEXT_OF(&dom->uuid)))
         return false;
+    (void)backend_store_note(lx, dom->domid, OPTION_SLOWED_KEY, text);
     dom->own_cap = own;
     dom->slowed = slowed;
     return true;
@@ -139,5 +145,7 @@ void backend_unslow(struct backend *lx, struct backend_dom *dom)
         return;
     dom->slowed = 0;
     backend_guard_cap(lx, dom);
+    (void)backend_store_note(lx, dom->domid, OPTION_SLOWED_KEY, NULL);
+    (void)backend_xs_write(lx, NULL, BROUGHT_NODE, dom->domid);
     (void)backend_xs_write(lx, NULL, NOTE_NODE, UUID_TEXT_OF(&dom->uuid));
 }

@@ -204,7 +204,11 @@ static void build(struct sim *s, struct connection *c, struct sim_guest g)
         return;
     }
     c->uuid = g.cfg.uuid;
-    sim_model_find(s->model, c->domid, &c->uuid)->is_of_xl = true;
+
+    struct sim_guest *built = sim_model_find(s->model, c->domid, &c->uuid);
+    built->is_of_xl = true;
+    built->own_weight = g.own_weight; /* a saved configuration has the note of xen/libxl/own.c */
+    built->own_kb = g.own_kb;
     err = sim_memory_create(s, &g, why, sizeof why);
     if (!err)
         err = sim_disks_open(s, &g, false, NULL, why, sizeof why);

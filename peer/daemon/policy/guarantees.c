@@ -1,5 +1,5 @@
-/* What an operator has promised a guest: finds its `min-memory`, shows it, and warns of guests that
- * don't have what is theirs. */
+/* What an operator has promised a guest: finds its `min-memory`, shows it, restores it for guests
+ * that have left their environment, and warns of guests that don't have what is theirs. */
 #include "peer/daemon/policy/internal.h"
 
 #include <string.h>
@@ -57,6 +57,32 @@ static bool lacks(struct daemon *d, const struct hv_guest *g, char *out, size_t 
     if (!weighed && g->weight != g->own_weight)
         vi_text_item(out, cap, " and ", "CPU weight %u instead of %u", g->weight, g->own_weight);
     return out[0] && !g->incoming && g->state != HV_SHUTDOWN && !host_is_moving(d, &g->uuid);
+}
+
+static void restore(struct daemon *d, const struct hv_guest *g, uint64_t *given_kb)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    uint64_t lent_kb = g->target_kb + NEARLY_KB < g->own_kb ? g->own_kb - g->target_kb : 0;
+    char why[POLICY_REASON];
+
+    if (g->weight != g->own_weight)
+        (void)h->ops->set_sched(h, g->domid, &g->uuid, g->own_weight, g->cap, hv_ignore, NULL);
+    if (lent_kb && g->own_kb <= g->max_kb &&
+        !host_has_memory(d, HOST_BY_ANY, lent_kb, *given_kb, why, sizeof why) &&
+        !h->ops->set_memory(h, g->domid, &g->uuid, g->own_kb, hv_ignore, NULL))
+        *given_kb += lent_kb;
+}
+
+void policy_restore_unmanaged(struct daemon *d)
+{
+    uint64_t given_kb = 0;
+    if (host_paused(d) || !host_recalled(d))
+        return;
+
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (g->state == HV_RUNNING && !g->incoming && !g->unread && !g->visits &&
+            envs_is_unmanaged(d, g) && !host_is_moving(d, &g->uuid))
+            restore(d, g, &given_kb);
 }
 
 void policy_warn_of_guarantees(struct daemon *d, vi_time now)

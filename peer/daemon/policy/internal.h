@@ -133,6 +133,8 @@ void policy_drain_turn(struct daemon *d, vi_time now);
 
 /* guarantees.c. The guest's `min-memory`, else its environment's, else this host's; 0: none. */
 uint64_t policy_min_kb(const struct daemon *d, const struct hv_guest *g, const struct env *e);
+/* Gives guests that are in no environment any more their configured weight and memory back. */
+void policy_restore_unmanaged(struct daemon *d);
 void policy_warn_of_guarantees(struct daemon *d, vi_time now);
 
 /* history.c */

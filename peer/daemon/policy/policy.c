@@ -332,6 +332,7 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     places_rules_snapshot(d, s);
     ethernet_traffic_snapshot(d, now, s);
     policy_step(d->policy, now, &ev);
+    policy_restore_unmanaged(d);
     policy_warn_of_guarantees(d, now);
     policy_warn_of_kills(d, now);
     policy_measure_waits(d, now);

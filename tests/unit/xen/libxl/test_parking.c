@@ -133,6 +133,13 @@ static bool is_below(const char *path, const char *directory)
     return strstr(path, directory) == path;
 }
 
+int libxl_userdata_retrieve(libxl_ctx *ctx, uint32_t domid, const char *id, uint8_t **data,
+                            int *len)
+{
+    (void)ctx, (void)domid, (void)id, (void)data, (void)len;
+    return ERROR_FAIL;
+}
+
 void *xs_read(struct xs_handle *h, xs_transaction_t t, const char *path, unsigned *len)
 {
     const char *text = is_below(path, "/tool/violin/slowed/")  ? is.slowed_note
