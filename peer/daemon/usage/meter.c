@@ -93,8 +93,11 @@ struct usage_amount meter_used(const struct usage_meter *m, const struct meter_s
         return (struct usage_amount){.cpu_s = cpu};
 
     double memory = (double)g->current_kb / 1024 * span;
-    return (struct usage_amount){
-        .cpu_s = cpu, .memory_mib_s = memory, .vcpu_s = vcpus * span, .with_vcpus_mib_s = memory};
+    bool has_cpus = g->state == HV_RUNNING && !g->parked; /* otherwise others may have them */
+    return (struct usage_amount){.cpu_s = cpu,
+                                 .memory_mib_s = memory,
+                                 .vcpu_s = has_cpus ? vcpus * span : 0,
+                                 .with_vcpus_mib_s = memory};
 }
 
 bool meter_advance(struct usage_meter *m, const struct meter_sample *s)

@@ -169,7 +169,7 @@ const struct cli_command cli_usage_commands[] = {
      .args = "[ENV]",
      .what = "Show CPU, vCPU, memory and disk hours.",
      .text = "CPU hours are the time that guests have computed. vCPU hours count each vCPU of a "
-             "running guest, busy or idle. "
+             "running guest, busy or idle, but not while it is parked, paused or saved. "
              "A warning names each row in which they are too low.\n"
              "All hosts are asked, and a warning names each one that is missing. Days begin at "
              "midnight UTC. Without `--since`, all that was ever recorded counts, also of removed "

@@ -59,6 +59,22 @@ static void idle_vcpus_count_but_not_twice_in_a_migration(void **state)
     assert_int_equal(sample(&s, VI_MIN).vcpu_s, 0);
 }
 
+static void a_guest_without_its_cpus_pays_only_for_memory(void **state)
+{
+    struct hv_guest g = {.domid = 1, .vcpus = 4, .current_kb = 1 << 20, .parked = true};
+    struct meter_sample s = {.boot = {{8}}, .n = 1, .guest = &g};
+    (void)state;
+
+    (void)sample(&s, VI_SEC);
+    struct usage_amount used = sample(&s, VI_MIN);
+    assert_true(used.vcpu_s == 0 && used.memory_mib_s == 60 * 1024 && !usage_lacks_vcpus(&used));
+
+    g.parked = false;
+    assert_int_equal(sample(&s, VI_MIN).vcpu_s, 240);
+    for (g.state = HV_PAUSED; g.state <= HV_SHUTDOWN; g.state++)
+        assert_int_equal(sample(&s, VI_MIN).vcpu_s, 0);
+}
+
 static void a_stored_row_may_lack_vcpus(void **state)
 {
     /* An id, three names, 1 s of CPU, 10 MiB s of memory, and no disk. */
@@ -128,6 +144,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(counters_begin_anew_with_each_domain),
         cmocka_unit_test(idle_vcpus_count_but_not_twice_in_a_migration),
+        cmocka_unit_test(a_guest_without_its_cpus_pays_only_for_memory),
         cmocka_unit_test(a_stored_row_may_lack_vcpus),
         cmocka_unit_test(a_span_is_divided_at_midnight),
         cmocka_unit_test(the_largest_records_fit_and_damaged_ones_do_no_harm)};
