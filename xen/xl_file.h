@@ -9,6 +9,10 @@
 
 #define XL_FILE_SIZE (HV_FILE_MAX + 1)
 
+/* The settings of `xl` itself, which have the same syntax. */
+#define XL_CONF      "/etc/xen/xl.conf"
+#define XL_CONF_MOST (64 * 1024)
+
 /* A piece of a text, without a NUL. */
 struct xl_piece {
     const char *at;

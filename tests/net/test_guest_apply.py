@@ -57,6 +57,13 @@ def form():
     os.mkdir(f"{lab.dir}/own", 0o755)
     with open(h1.conf, "a") as f:
         f.write(f'disk-adopt = {{"{lab.dir}/own"}}\n')
+    os.makedirs(f"{lab.dir}/etc/xen")
+    write("etc/xen/xl.conf", "")
+    wrapper = write("violin", f'#!/bin/sh\n# The program has simulated-pool-size, so its host keeps its pool.\n'
+                              f'mount -t overlay overlay -o lowerdir={lab.dir}/etc:/etc /etc && '
+                              f'exec {os.path.abspath(lab.program)} "$@"\n')
+    wrapper.chmod(0o755)
+    h1.program = str(wrapper)  # Only this host has that xl.conf.
     run("ip", "-n", h1.ns, "link", "add", "xenbr0", "up", "type", "bridge")  # the others get it over the overlay
     write("vmlinuz", "a kernel")
     lab.form(invitation=["--operate"])
@@ -104,13 +111,21 @@ def one_line_changes_one_setting():
 
 
 @test
-def only_the_first_host_reads_a_kernel():
-    """another host may have another file under that path"""
+def each_host_notices_a_replaced_kernel():
+    """also one that hasn't created the guest, and doesn't have it"""
     path = file_of("db", memory=96)
-    kernel = write("vmlinuz", "a newer kernel")
-    assert differences(path, on=h2) == differences(path, on=h3) == []
-    assert differences(path, "--check") == [("kernel", "vmlinuz", str(kernel))] and len(h3.json("image", "list")) == 1
-    assert [d[0] for d in differences(path)] == ["kernel"] and len(h3.json("image", "list")) == 2
+    for images, host in enumerate(lab.hosts, 2):
+        kernel = write("vmlinuz", f"a newer kernel on {host.name}")
+        assert [(d[0], d[2]) for d in differences(path, "--check", on=host)] == [("kernel", str(kernel))]
+        assert len(h3.json("image", "list")) == images - 1
+        assert [d[0] for d in differences(path, on=host)] == ["kernel"] and len(h3.json("image", "list")) == images
+        is_in_line_everywhere(path)
+
+    kernel.unlink()
+    kernel.mkdir()
+    assert "can't be compared" in h2.order("guest", "apply", path, check=False).stderr
+    kernel.rmdir()
+    write("vmlinuz", f"a newer kernel on {h3.name}")
 
     write("vmlinuz-3", "a third kernel")
     path = file_of("db", memory=96, kernel="vmlinuz-3")
@@ -223,6 +238,21 @@ def a_stopped_guest_on_an_absent_host_gets_no_twin():
     assert apply(path, status=1)["reason"] == "host_silent"
     h3.start()
     lab.wait_members(3)
+
+
+@test
+@needs()
+def an_interface_without_a_bridge_follows_xl_conf():
+    """and keeps that network on a host with another default"""
+    bridge = h1.json("env", "create", "lab")["bridge"]
+    write("etc/xen/xl.conf", f'vif.default.bridge = "{bridge}"\n')
+    path = file_of("plug", kernel=write("plug-kernel", "k").name)
+    path.write_text(path.read_text().replace("bridge=xenbr0", "mac=00:16:3e:00:00:77"))
+    apply(path)
+    assert [g["environment"] for g in h1.json("guests") if g["name"] == "plug"] == ["lab"]
+
+    h1.order("migrate", "plug", "host2")
+    is_in_line_everywhere(path)
 
 
 @test

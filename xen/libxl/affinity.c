@@ -10,9 +10,7 @@
 #include "peer/base/log.h"
 #include "xen/cpumask.h"
 #include "xen/libxl/internal.h"
-
-#define XL_CONF      "/etc/xen/xl.conf"
-#define XL_CONF_MOST (64 * 1024)
+#include "xen/xl_file.h"
 
 struct mask {
     struct cpumask_host host;

@@ -47,7 +47,7 @@ struct draft {
         struct draft_path {
             char text[CFG_PLACE];
             uint16_t host;
-            const uint8_t *former_image; /* in `was`, if the caller's host has read that file */
+            const uint8_t *former_image; /* in `was`: what the path has meant */
         } given[GUEST_PATHS_MAX];
         bool has_news;
     } paths;

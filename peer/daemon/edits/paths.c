@@ -3,13 +3,14 @@
  *
  * Before a text is resolved, each path that has a meaning is replaced by a name that holds on all
  * hosts. Afterwards the meanings are noted. An image's file may be replaced under its path, so the
- * host that has read it goes on doing so, and only others go by the note. */
+ * command is told to compare its host's file with the note, which counts only if there is none. */
 #include "peer/daemon/edits/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/daemon/envs/lookup.h"
 
 /* Beside the present paths, a few former ones stay, so that a file can be changed back. */
@@ -155,8 +156,11 @@ static void recall_image(struct draft *t, unsigned slot, const struct guest_path
     uint8_t imported[HV_HASH_SIZE];
 
     given->host = callers_tag(t);
-    if (draft_find_import(t, p->text, imported))
+    if (draft_find_import(t, p->text, imported)) {
+        if (noted && noted->means == guest_path_tag(imported, HV_HASH_SIZE))
+            given->host = noted->host; /* an equal file on another host is no news */
         return;
+    }
 
     bool has_stayed = !other_caller(t) && host_guest_epoch(t->d, &t->was.uuid) == 1;
     const uint8_t *hash = noted        ? noted_image(t, noted->means)
@@ -166,10 +170,22 @@ static void recall_image(struct draft *t, unsigned slot, const struct guest_path
         return;
 
     given->host = noted ? noted->host : 0;
-    if (given->host == callers_tag(t))
-        given->former_image = hash;
-    if (!given->former_image || other_caller(t))
+    given->former_image = hash;
+    if (given->host != callers_tag(t) || other_caller(t))
         image_hash_format(hash, p->text);
+}
+
+/* Gives an interface that names no bridge the one that `xl` would give it on this host. */
+static void take_default_bridge(struct cfg_place *p)
+{
+    char conf[XL_CONF_MOST];
+    struct xl_piece name;
+
+    if (p->is_default && file_read_text(XL_CONF, conf, sizeof conf) &&
+        (xl_file_value(conf, "vif.default.bridge", &name) ||
+         xl_file_value(conf, "defaultbridge", &name)) &&
+        name.len)
+        snprintf(p->text, sizeof p->text, "%.*s", (int)name.len, name.at);
 }
 
 /* A host may have another name for a declared bridge, or lack it. */
@@ -189,6 +205,7 @@ static void recall_bridge(struct draft *t, unsigned i, const struct guest_path *
         return;
     }
 
+    take_default_bridge(p);
     for (const struct env *e = envs_first(t->d); e; e = envs_next(t->d, e))
         if (!e->removed && !strcmp(e->def.bridge, p->text) && !envs_by_name(t->d, p->text))
             env_bridge_name(&e->def.id, p->text);

@@ -19,6 +19,8 @@ struct cfg_place {
     char note[HV_NAME_MAX]; /* written as a comment */
     unsigned line;
     bool qcow2, no_discard;
+    bool is_default; /* The interface names no bridge, so `text` is libxl's, and xl.conf may differ.
+                      */
 };
 
 struct cfg_guest {

@@ -135,14 +135,17 @@ static bool read_vif_pair(struct cfg_reading *r, struct cfg_device of, const cha
 {
     if (!strcmp(key, "mac"))
         return is_either(value, "", "00:00:00:00:00:00") || read_mac(r, of, value); /* as none */
-    if (!strcmp(key, "bridge"))
+    if (!strcmp(key, "bridge")) {
+        r->guest->bridge[of.number].is_default = false;
         return cfg_set_place(r, &r->guest->bridge[of.number], value, of.line);
+    }
     return strcmp(key, "rate") ? cfg_add_option(r, of, key, value) : read_rate(r, of, value);
 }
 
 static bool read_vif(struct cfg_reading *r, struct cfg_device of, char *spec)
 {
     r->guest->is.n_vifs++;
+    r->guest->bridge[of.number].is_default = true;
     return cfg_set_place(r, &r->guest->bridge[of.number], USUAL_BRIDGE, of.line) &&
            read_pairs(r, of, spec, read_vif_pair);
 }

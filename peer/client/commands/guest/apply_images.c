@@ -71,6 +71,9 @@ static int bring(struct bringing *b, const char *path, const char *former)
         if (!b->a->check && !has_image(&b->there, hash))
             err = send_image(b, fd, hash, path);
         vi_text_add(b->imports, sizeof b->imports, "%s %s\n", hash, path);
+    } else if (former) {
+        err = cli_fail("%s can't be compared with what the guest has: %s", path,
+                       fd < 0 ? strerror(errno) : "it is no regular file that can be read");
     }
 
     file_close(fd);
