@@ -67,6 +67,23 @@ static const uint32_t always[HV_CPU_WORDS] = {
     [5] = BIT(6) | BIT(13),   [9] = BIT(10),           [11] = BIT(5),
     [16] = BIT(17) | BIT(28), [17] = BIT(30)};
 
+#define ARCH_CAPS_WORD 9
+#define ARCH_CAPS      BIT(29) /* the CPU has MSR_ARCH_CAPS */
+#define CAPS_WORD      16
+#define EIBRS          BIT(1)
+#define RSBA           BIT(2)
+#define RRSBA          BIT(19)
+
+/* These bits warn a guest that it may run on a CPU with a weakness, so a level has each that any of
+ * its hosts has (guest_common_max_feature_adjustments() in Xen's xen/arch/x86/cpu-policy.c). They
+ * are MD_CLEAR, VERW_CLEAR, RSBA, FB_CLEAR, RRSBA and RFDS_CLEAR. */
+static const uint32_t warnings[HV_CPU_WORDS] = {
+    [9] = BIT(10), [11] = BIT(5), [CAPS_WORD] = RSBA | BIT(17) | RRSBA | BIT(28)};
+
+/* A host takes guests that have seen these claims of immunity, also if its own CPU is affected.
+ * They are ITS_NO and those about TSA. A level has each only if it is true of all its hosts. */
+static const uint32_t immunities[HV_CPU_WORDS] = {[17] = BIT(30), [TSA_WORD] = TSA_NO};
+
 static const struct feature {
     const char *name;
     unsigned bit;
@@ -212,6 +229,15 @@ bool hv_cpu_suits(const struct hv_cpu *guest, const struct hv_cpu *most, char *w
 
 /* ---- levels ---- */
 
+struct hv_cpu hv_level_of(const struct hv_offer *host)
+{
+    struct hv_cpu level = host->most;
+
+    for (unsigned i = 0; i < HV_CPU_WORDS; i++)
+        level.words[i] &= host->fresh.words[i] | ~(warnings[i] | immunities[i]);
+    return level;
+}
+
 void hv_cpu_narrow(struct hv_cpu *c, const struct hv_cpu *level)
 {
     if (!is_of_same_maker(c, level))
@@ -221,14 +247,33 @@ void hv_cpu_narrow(struct hv_cpu *c, const struct hv_cpu *level)
         if (level->leaves[i] < c->leaves[i])
             c->leaves[i] = level->leaves[i];
     c->platform &= level->platform;
+    for (unsigned i = 0; i < HV_CPU_WORDS; i++) {
+        c->words[i] &= level->words[i] | warnings[i] | (always[i] & ~immunities[i]);
+        c->words[i] |= level->words[i] & warnings[i];
+    }
+
+    uint32_t *caps = &c->words[CAPS_WORD];
+    if (!(c->words[ARCH_CAPS_WORD] & ARCH_CAPS)) /* an older Xen can't take a guest with them */
+        *caps &= ~warnings[CAPS_WORD];
+    if (*caps & RRSBA && !(*caps & EIBRS)) /* Xen hides RRSBA along with EIBRS */
+        *caps = (*caps & ~RRSBA) | RSBA;
+}
+
+static bool is_too_trusting(const struct hv_cpu *c, const struct hv_cpu *level)
+{
+    struct hv_cpu narrowed = *c;
+
+    hv_cpu_narrow(&narrowed, level);
     for (unsigned i = 0; i < HV_CPU_WORDS; i++)
-        c->words[i] &= level->words[i] | always[i];
+        if ((narrowed.words[i] ^ c->words[i]) & (warnings[i] | immunities[i]))
+            return true;
+    return false;
 }
 
 bool hv_cpu_exceeds(const struct hv_cpu *c, const struct hv_cpu *level, char *names, size_t cap)
 {
-    return is_of_same_maker(c, level) &&
-           (lacks(c, level, HIDDEN, names, cap) || has_more_leaves(c, level));
+    return is_of_same_maker(c, level) && (lacks(c, level, HIDDEN, names, cap) ||
+                                          has_more_leaves(c, level) || is_too_trusting(c, level));
 }
 
 bool hv_level_write(char *options, size_t cap, const struct hv_cpu *level)

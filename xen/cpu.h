@@ -58,9 +58,12 @@ bool hv_cpu_suits(const struct hv_cpu *guest, const struct hv_cpu *most, char *w
 #define HV_OPTION_LEVEL "~cpu_level="
 #define HV_LEVEL_TEXT   256
 
-/* Takes from `c` what the level lacks. A level of another manufacturer takes nothing. */
+/* Returns the level of one host: its most features, with the warnings that are true of its CPU. */
+struct hv_cpu hv_level_of(const struct hv_offer *host);
+/* Takes from `c` what the level lacks, and adds the level's warnings, such as RSBA. A level of
+ * another manufacturer changes nothing. */
 void hv_cpu_narrow(struct hv_cpu *c, const struct hv_cpu *level);
-/* Would that take anything that counts? Then `names` has the features, and perhaps none. */
+/* Would that change anything that counts? Then `names` has the features, and perhaps none. */
 bool hv_cpu_exceeds(const struct hv_cpu *c, const struct hv_cpu *level, char *names, size_t cap);
 /* The reverse of hv_cpu_take_leaf() and hv_cpu_take_msr(). */
 void hv_cpu_put_leaf(const struct hv_cpu *c, uint32_t leaf, uint32_t subleaf, uint32_t reg[4]);

@@ -161,11 +161,11 @@ static const char *why_not_here(struct backend *lx, const libxl_domain_config *c
 static char *give_needed(struct backend *lx, const struct hv_description *d, char *why, size_t cap)
 {
     struct hv_description needed = *d;
-    struct hv_cpu level;
+    struct hv_cpu level, own = hv_level_of(&lx->offer);
     char names[160];
 
     if (!hv_level_read(hv_option(d->options, HV_OPTION_LEVEL), &level) ||
-        !hv_cpu_exceeds(&lx->offer.most, &level, names, sizeof names))
+        !hv_cpu_exceeds(&own, &level, names, sizeof names))
         hv_options_drop(needed.options, HV_OPTION_LEVEL);
     return options_give(&needed, host_cpus(lx), why, cap);
 }

@@ -131,7 +131,8 @@ static void remember_level(struct daemon *d, struct hv_cpu *level, unsigned n_kn
         n_known < store_count(d->store, STORE_PEER))
         hv_cpu_narrow(level, &p->level);
 
-    bool hides = hv_cpu_exceeds(&p->own.offer.most, level, names, sizeof names);
+    const struct hv_cpu of_this_host = hv_level_of(&p->own.offer);
+    bool hides = hv_cpu_exceeds(&of_this_host, level, names, sizeof names);
     const struct hv_cpu next = hides ? *level : (struct hv_cpu){0};
     if (!memcmp(&next, &p->level, sizeof next))
         return;
@@ -143,16 +144,17 @@ static void remember_level(struct daemon *d, struct hv_cpu *level, unsigned n_kn
 
 static struct survey survey(struct daemon *d, uint64_t seed)
 {
-    struct survey s = {.level = host_machine(d)->offer.most};
+    struct survey s = {.level = hv_level_of(&host_machine(d)->offer)};
     struct gossip_round r;
     struct vi_id id;
 
     gossip_round(d->gossip, seed, &r);
     for (uint64_t digest; next_member(d, &r, &id, &digest);) {
         const struct hv_offer *offer = known(d, digest);
-        if (offer)
-            hv_cpu_narrow(&s.level, &offer->most);
-        else if (digest)
+        const struct hv_cpu its = offer ? hv_level_of(offer) : (struct hv_cpu){0};
+
+        hv_cpu_narrow(&s.level, &its);
+        if (!offer && digest)
             s.unknown = id;
         s.n_known += offer != NULL;
     }
@@ -209,6 +211,7 @@ bool places_is_levelled(struct daemon *d, const struct hv_description *desc)
 
 struct levelling {
     struct hv_description *desc;
+    struct hv_cpu level; /* of this host's domain */
     void (*then)(void *arg);
     void *arg;
 };
@@ -219,12 +222,15 @@ static void on_level(void *arg, int err, const uint8_t *body, size_t len)
     struct hv_offer offer;
 
     free(arg);
-    if (!err && !hv_offer_decode(&offer, body, len))
-        (void)hv_level_write(l.desc->options, HV_OPTIONS_MAX, offer.most.xen ? &offer.most : NULL);
+    if (!err && !hv_offer_decode(&offer, body, len)) {
+        hv_cpu_narrow(&l.level, &offer.most);
+        (void)hv_level_write(l.desc->options, HV_OPTIONS_MAX, offer.most.xen ? &l.level : NULL);
+    }
     l.then(l.arg);
 }
 
-/* Only its maker knows a visitor's level. It also knows first whether a new environment wants one.
+/* Only its maker knows the level of a visitor's home, which counts beside that of this domain. The
+ * maker also knows first whether a new environment wants a level.
  * A visitor that has migrated here has brought its level along. */
 void places_level(struct daemon *d, struct hv_description *desc, const struct vi_id *maker,
                   void (*then)(void *arg), void *arg)
@@ -240,7 +246,7 @@ void places_level(struct daemon *d, struct hv_description *desc, const struct vi
     bool asks = is_levelled && has_other_maker && (visits || d->places->level.xen);
     struct levelling *l = asks ? malloc(sizeof *l) : NULL;
     if (l)
-        *l = (struct levelling){desc, then, arg};
+        *l = (struct levelling){desc, level, then, arg};
     if (l &&
         !calls_ask(d->calls, daemon_now(), maker, CALL_CPU, env->b, sizeof env->b, on_level, l))
         return;

@@ -102,6 +102,54 @@ static void test_a_level_suits_all(void **unused)
     assert_false(hv_level_read("AAAA\n", &read) || hv_level_read("", &read));
 }
 
+enum { EIBRS = 1 << 1, RSBA = 1 << 2, RRSBA = 1 << 19, RFDS_CLEAR = 1 << 28, ITS_NO = 1 << 30 };
+
+/* Xen lets all guests come that have seen a warning, whatever the host's own CPU has. */
+static struct hv_offer intel(uint32_t caps, uint32_t more_caps)
+{
+    struct hv_offer o = {some_cpu(), some_cpu()};
+
+    set(&o.fresh, XEN_X86_FEATURE_ARCH_CAPS);
+    o.fresh.words[16] = caps;
+    o.fresh.words[17] = more_caps;
+    o.most = o.fresh;
+    o.most.words[16] |= RSBA | RRSBA | RFDS_CLEAR;
+    return o;
+}
+
+/* Returns MSR_ARCH_CAPS of a guest that starts on the first host, at the level of both. */
+static uint64_t caps_at_level(struct hv_offer first, struct hv_offer second)
+{
+    struct hv_cpu level = hv_level_of(&first), other = hv_level_of(&second), guest = first.fresh;
+
+    hv_cpu_narrow(&level, &other);
+    if (hv_cpu_exceeds(&guest, &level, why, sizeof why))
+        hv_cpu_narrow(&guest, &level);
+    assert_true(suits(&guest, &first.most) && suits(&guest, &second.most));
+    return (uint64_t)guest.words[17] << 32 | guest.words[16];
+}
+
+static void test_a_level_has_the_warnings_of_all_hosts(void **unused)
+{
+    const struct hv_offer haswell = intel(0, 0), skylake = intel(RSBA, 0);
+    const struct hv_offer ice_lake = intel(EIBRS, 0);
+    const struct hv_offer alder_lake = intel(EIBRS | RRSBA | RFDS_CLEAR, ITS_NO);
+    const struct hv_offer older_xen = {some_cpu(), some_cpu()};
+    (void)unused;
+
+    assert_int_equal(caps_at_level(ice_lake, skylake), RSBA);
+    assert_int_equal(caps_at_level(haswell, skylake), RSBA);
+    assert_int_equal(caps_at_level(haswell, alder_lake), RSBA | RFDS_CLEAR);
+    assert_int_equal(caps_at_level(ice_lake, alder_lake), EIBRS | RRSBA | RFDS_CLEAR);
+    assert_int_equal(caps_at_level(alder_lake, ice_lake), EIBRS | RRSBA | RFDS_CLEAR);
+
+    assert_int_equal(caps_at_level(haswell, haswell), 0);
+    assert_int_equal(caps_at_level(ice_lake, ice_lake), EIBRS);
+    assert_int_equal(caps_at_level(alder_lake, alder_lake) >> 32, ITS_NO);
+    assert_int_equal(caps_at_level(skylake, older_xen), 0);
+    assert_int_equal(caps_at_level(older_xen, skylake), 0);
+}
+
 /* Xen gives these to every guest, or lets them follow the host; and bits without a name are copies
  * of others. */
 static void test_what_never_matters(void **unused)
@@ -332,6 +380,7 @@ int main(void)
         cmocka_unit_test(test_taken_from_xen),
         cmocka_unit_test(test_upgrade),
         cmocka_unit_test(test_a_level_suits_all),
+        cmocka_unit_test(test_a_level_has_the_warnings_of_all_hosts),
         cmocka_unit_test(test_clock),
         cmocka_unit_test(test_offer),
         cmocka_unit_test(test_offer_of_a_later_release),
