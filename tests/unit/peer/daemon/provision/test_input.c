@@ -53,9 +53,14 @@ static const struct sample user_data[] = {
     {"## template: jinja\nhostname: a\n", "the line after"},
     {"\n" MIME PART, "before its MIME"},
     {"Content-Type: text/cloud-config\n\n{}\n", "add the header"},
-    {MIME "--C\n", "`boundary`"},
-    {MIME PART "\n{}\n" PART "\na: [\n--B--\n", "part 2 "},
-    {MIME "--B\nContent-Type: text/yaml\n\n{}\n--B--\n", "?`text/yaml`"},
+    {"Content-Type: multipart/mixed; boundary=\"===1==\"\nMIME-Version: 1.0\n\n--===1==\n"
+     "Content-Type: text/cloud-config\n\n{}\n--===1==--\n",
+     ""},
+    {"MIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary*0=a; "
+     "boundary*1=b\r\n\r\n--ab\r\n"
+     "\r\n#!/bin/sh\r\n--ab--\r\n",
+     ""},
+    {YAML "# MIME-Version: 1.0\npackages:\n\t- a\n", "not with a tab"},
     {YAML "packages:\n\t- a\n", "not with a tab"},
     {YAML "fqdn: ä\nhostname:\ta\n", "line 3 "},
     {YAML "fqdn: \xe4\n", "UTF-8"},
