@@ -65,19 +65,20 @@ void fencing_tend(struct survive *s)
         s->fence.waits_since = s->now;
 }
 
-void fencing_answered(struct survive *s, int err, bool watchdog)
+void fencing_answered(struct survive *s, const struct survive_event *ev)
 {
     s->fence.asking = false;
     for (unsigned i = 0; i < s->n_replicas; i++)
-        s->replica[i]->fenced = err ? FENCE_UNSURE : s->replica[i]->told;
-    if (err) {
+        s->replica[i]->fenced = ev->err ? FENCE_UNSURE : s->replica[i]->told;
+    if (ev->err) {
         s->fence.changed = true;
         s->fence.not_before = s->now + s->retry;
         return;
     }
 
     s->fence.known = true;
-    s->fence.watchdog = watchdog;
+    s->fence.watchdog = ev->watchdog;
+    s->fence.watchdog_fails = ev->watchdog_fails;
     s->fence.waits_since = VI_NEVER;
 }
 

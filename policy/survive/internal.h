@@ -193,7 +193,7 @@ struct survive {
     bool leaving;
     vi_time left_at;
     struct {
-        bool asking, known, watchdog, changed;
+        bool asking, known, watchdog, watchdog_fails, changed;
         vi_time not_before;
         vi_time waits_since; /* for a good answer; VI_NEVER: it has come */
     } fence;
@@ -279,7 +279,7 @@ bool records_save(struct survive *s);
 
 /* fencing.c */
 void fencing_tend(struct survive *s);
-void fencing_answered(struct survive *s, int err, bool watchdog);
+void fencing_answered(struct survive *s, const struct survive_event *ev);
 /* Has the agent confirmed a tenure that isn't over? */
 bool fencing_lets_run(const struct survive *s, const struct replica *r);
 /* That, or has it confirmed that a guest which is off may not run? */

@@ -1,5 +1,5 @@
-/* Guests that are off, or whose host has stopped Violin: they keep their standbys, which start them
- * only at an operator's order. README.md has the rules. */
+/* Guests that are off, or whose host has stopped Violin or can't arm its watchdog: they keep their
+ * standbys, which start them only at an operator's order. README.md has the rules. */
 #include "peer/base/err.h"
 #include "policy/survive/internal.h"
 
@@ -129,12 +129,13 @@ void off_view(const struct survive *s, const struct replica *r, struct survive_v
 {
     out->off = r->note.off;
     out->off_has_spread = has_spread(s, r);
+    out->unfenced = is_owner(r) ? s->fence.watchdog_fails && !r->note.off : r->note.unfenced;
     out->whole_at = r->note.whole_at;
     out->may_take = is_best(s, r);
     if (!out->may_take)
         return;
 
-    out->unsure = r->note.entry.state == SURVIVE_KEPT || !is_listed(s, r);
+    out->unsure = r->note.entry.state == SURVIVE_KEPT || !is_listed(s, r) || r->note.unfenced;
     out->waits = r->open_at != VI_NEVER && (out->unsure || r->note.off);
     out->ordered = off_is_ordered(s, r);
 }

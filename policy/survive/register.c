@@ -293,7 +293,7 @@ static void watching(struct survive *s, struct replica *r)
         return;
 
     ask_witnesses(s, r, ITEM_PEEK);
-    if (r->note.entry.state == SURVIVE_KEPT || (r->note.off && !is_owner(r)))
+    if (r->note.entry.state == SURVIVE_KEPT || ((r->note.off || r->note.unfenced) && !is_owner(r)))
         r->round.next = next_beat(s);
 }
 

@@ -65,7 +65,7 @@ void replica_enter(struct survive *s, struct replica *r, enum survive_role role,
     r->role_saved &= is_owner(r) && role != SURVIVE_EVICTED;
     r->mirror_left |= role == SURVIVE_EVICTED && standbys_mirrored(r);
     r->note.role = role;
-    r->note.off = false;
+    r->note.off = r->note.unfenced = false;
     r->note.whole_at = r->order.until = 0;
     r->dirty = true;
     r->failures = 0;
@@ -134,7 +134,8 @@ void replica_view(const struct survive *s, const struct replica *r, struct survi
         .entry = &r->note.entry,
         .copy = r->note.copy,
         .claiming = standby && (r->phase == SURVIVE_PREPARING || r->phase == SURVIVE_HOLDING),
-        .orphaned = standby && r->open_at != VI_NEVER && r->note.entry.state != SURVIVE_KEPT,
+        .orphaned = standby && r->open_at != VI_NEVER && r->note.entry.state != SURVIVE_KEPT &&
+                    !r->note.unfenced,
         .free = r->note.free,
         .resigned = r->resigned,
         .until = r->until,

@@ -40,6 +40,7 @@ void invitation_repeat(struct survive *s, struct replica *r, struct invitation *
                              .stamp = r->note.stamp,
                              .copy = v->copy.id,
                              .off = off_is_told(r),
+                             .unfenced = s->fence.watchdog_fails && !off_is_told(r),
                              .leaves = off_is_awaited(s, r, s->now),
                              .rides = v == &r->target && !vi_id_is_zero(&r->ridden),
                              .swaps = v == &r->target && r->offers_to_stay,

@@ -139,7 +139,7 @@ static int found_elsewhere(struct survive *s, struct replica *r, const struct vi
 static int rehearse(const struct survive *s, struct replica *r)
 {
     if (r->note.role != SURVIVE_OWNER || r->lack != SURVIVE_LACKS_NOTHING || r->note.off ||
-        migration_is_open(r))
+        migration_is_open(r) || s->fence.watchdog_fails)
         return VI_ESTATE;
     r->resigns_until = s->now + RESIGNED_LEASES * r->note.entry.lease;
     return 0;
@@ -186,7 +186,7 @@ int survive_step(struct survive *s, vi_time now, const struct survive_event *ev)
     case SURVIVE_EV_BOOTED: booted(s, &ev->id); return 0;
     case SURVIVE_EV_MESSAGE: return outbox_deliver(s, &ev->id, ev->data, ev->len);
     case SURVIVE_EV_PROTECT: return owner_protect(s, &ev->id);
-    case SURVIVE_EV_FENCED: fencing_answered(s, ev->err, ev->watchdog); return 0;
+    case SURVIVE_EV_FENCED: fencing_answered(s, ev); return 0;
     case SURVIVE_EV_DRAINED: set_stay(s, ev->drained ? STAY_DRAINED : STAY_ON); return 0;
     case SURVIVE_EV_AILS: s->ails = ev->ails; return 0;
     case SURVIVE_EV_LEAVE: leave(s); return 0;

@@ -98,15 +98,17 @@ struct survive_view {
     enum survive_phase phase;
     const struct survive_entry *entry; /* the latest that is known; valid until the next step */
     struct vi_id copy;                 /* a standby's own copy; zero: it is only the target */
-    bool as_target;   /* the fitness hook is asked for a migration, and not for that copy */
-    bool awaited;     /* or for that copy, to which the guest then migrates */
-    bool claiming;    /* a standby is taking the guest over, which needs its room */
-    bool orphaned;    /* a standby: the owner's lease is over */
-    bool off;         /* the guest is off, so only an order starts it */
-    bool may_take;    /* a standby: its copy was whole once, and there is no better one */
-    bool waits;       /* a standby: the lease is over, and it takes the guest at SURVIVE_EV_TAKE */
-    bool unsure;      /* that needs `force`: the guest may still run, or the copy may lack writes */
-    bool ordered;     /* it has that order */
+    bool as_target; /* the fitness hook is asked for a migration, and not for that copy */
+    bool awaited;   /* or for that copy, to which the guest then migrates */
+    bool claiming;  /* a standby is taking the guest over, which needs its room */
+    bool orphaned;  /* a standby: the owner's lease is over */
+    bool off;       /* the guest is off, so only an order starts it */
+    bool may_take;  /* a standby: its copy was whole once, and there is no better one */
+    bool waits;     /* a standby: the lease is over, and it takes the guest at SURVIVE_EV_TAKE */
+    bool unsure;    /* that needs `force`: the guest may still run, or the copy may lack writes */
+    bool ordered;   /* it has that order */
+    bool unfenced;  /* the owner's watchdog fails, so a standby is `unsure`. An owner has this, too.
+                     */
     vi_time whole_at; /* by the wall clock: its copy has all writes until then. 0: it is torn. */
     /* The rest is an owner's. */
     bool free;     /* the guest needs no tenure */
@@ -208,7 +210,7 @@ enum survive_event_kind {
     /* Protect the guest `id`, which runs here. VI_EEXIST: it has a replica. VI_EAGAIN: not now.
      * VI_EFULL. It stays protected as long as its facts say `wanted` and `here`. */
     SURVIVE_EV_PROTECT,
-    SURVIVE_EV_FENCED, /* the answer to SURVIVE_FX_FENCE: err, watchdog */
+    SURVIVE_EV_FENCED, /* the answer to SURVIVE_FX_FENCE: err, watchdog, watchdog_fails */
     SURVIVE_EV_DONE,   /* the work on the guest `id` has ended: err, why */
     /* Act as if this host had died, for the guest `id`. VI_ESTATE: it lacks something. */
     SURVIVE_EV_REHEARSE,
@@ -234,7 +236,8 @@ struct survive_event {
     size_t len;
     int err;
     const char *why;
-    bool watchdog; /* this host has one that works */
+    bool watchdog;       /* this host has one that works */
+    bool watchdog_fails; /* it has none, although its operator hasn't switched that off */
     bool drained, ails;
     bool force;
 };

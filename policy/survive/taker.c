@@ -78,8 +78,10 @@ static void note_guest(struct survive *s, struct replica *r, const struct surviv
 {
     bool listed = survive_rank(&r->note.entry, &s->cfg.self, &r->note.copy) >= 0;
 
-    r->dirty |= r->note.off != q->off || (listed && !r->note.whole_at);
+    r->dirty |=
+        r->note.off != q->off || r->note.unfenced != q->unfenced || (listed && !r->note.whole_at);
     r->note.off = q->off;
+    r->note.unfenced = q->unfenced;
     r->owner_leaves = q->leaves;
     r->relieved = q->relieved;
     if (!listed)
@@ -336,7 +338,7 @@ bool taker_claims(struct survive *s, struct replica *r, struct survive_entry *e)
     } else if ((listed || forced) && s->stay != STAY_STOPPING &&
                (!is_self(s, &e->target.host) || is_due(s, r->owner_heard + e->lease)) &&
                !fencing_hangs(s) && fitness(s, r, NULL) == SURVIVE_FIT &&
-               (ordered || !r->note.off)) {
+               (ordered || !r->note.off) && (forced || !r->note.unfenced)) {
         /* It has waited: the witnesses let the target of a GIVEN entry in while the owner lives. */
         take(s, e, &r->note.copy, EPOCH_LEAP);
     } else if (!has_taken(s, r)) {

@@ -75,7 +75,8 @@ static const struct codec item_codec = CODEC(survive_item, CODEC_UNBOUNDED, F_TU
             IN(IS(ITEM_JOINED), F_OPTIONAL(F_BOOL(survive_item, drained))))),
         IN(IS(ITEM_JOIN), F_OPTIONAL(
             F_BOOL(survive_item, awaited),
-            F_BOOL(survive_item, relieved))))),
+            F_BOOL(survive_item, relieved),
+            F_OPTIONAL(F_BOOL(survive_item, unfenced)))))),
     IN(IS(ITEM_HERE) | IS(ITEM_ANSWER), F_OPTIONAL(F_BOOL(survive_item, ails))),
     F_LATER));
 
@@ -105,7 +106,8 @@ static const struct codec note_codec = CODEC(survive_note, CODEC_UNBOUNDED,
         F_UINT(survive_note, whole_at, COUNT_MOST),
         F_OPTIONAL(
             F_BOOL(survive_note, rides),
-            F_BOOL(survive_note, source_stays))));
+            F_BOOL(survive_note, source_stays),
+            F_OPTIONAL(F_BOOL(survive_note, unfenced)))));
 /* clang-format on */
 
 static bool voters_ok(const struct survive_entry *e)

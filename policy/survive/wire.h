@@ -53,6 +53,7 @@ struct survive_item {
     bool swaps;  /* TARGET: the sender's copy may stay as the standby. JOINED: always set. */
     bool awaited;  /* JOIN: the guest migrates to the receiver as soon as that is its standby */
     bool relieved; /* JOIN: a successor of the receiver is being filled */
+    bool unfenced; /* JOIN: the guest runs, and the sender's watchdog fails */
     bool drained;  /* JOINED: it is CROWDED only for that, and would start the guest */
 };
 
@@ -81,6 +82,7 @@ struct survive_note {
     bool off;                 /* the guest is */
     vi_time whole_at;         /* as in a view */
     bool rides, source_stays; /* what the source of `incoming` has said */
+    bool unfenced;            /* as in the owner's last JOIN */
 };
 
 void survive_item_write(struct vi_writer *w, const struct survive_item *item);

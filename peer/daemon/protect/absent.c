@@ -26,7 +26,10 @@ bool protect_owner_is_absent(void *arg, const struct survive_entry *e)
 /* What an operator must know before the guest is started from an `unsure` copy. */
 static const char *doubt_of(const struct survive_view *v, char out[DOUBT])
 {
-    if (!v->entry->disks)
+    if (v->unfenced && v->entry->state != SURVIVE_KEPT &&
+        (!v->entry->disks || survive_has_standby(v->entry)))
+        snprintf(out, DOUBT, "its host couldn't arm a watchdog, so it may still run there");
+    else if (!v->entry->disks)
         snprintf(out, DOUBT, "Violin was stopped on its host, where it may still run");
     else
         snprintf(out, DOUBT, "the copy of its disks here is of %s, and may lack all later writes",

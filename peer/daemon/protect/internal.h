@@ -180,6 +180,9 @@ void protected_queue_start(struct protected_guest *pg);
 bool protected_awaits_turn(const struct protected_guest *pg);
 bool protected_stays_off(const struct protected_guest *pg);
 
+/* protect.c: returns whether the agent lacks a watchdog that the setting `watchdog` asks for. */
+bool protect_watchdog_fails(const struct daemon *d, const struct fence_facts *f);
+
 /* absent.c */
 bool protect_owner_is_absent(void *arg, const struct survive_entry *e);
 void protect_warn_of_absent(struct daemon *d, vi_time now);

@@ -108,11 +108,18 @@ static void tell_handover(struct daemon *d, const struct survive_effect *fx)
     handover_witnessed(d, &fx->handover);
 }
 
+bool protect_watchdog_fails(const struct daemon *d, const struct fence_facts *f)
+{
+    return !f->watchdog && strcmp(d->cfg.watchdog, "no") != 0;
+}
+
 static void on_fenced(void *arg, int err, const struct fence_facts *f)
 {
     struct daemon *d = arg;
-    struct survive_event ev = {
-        .kind = SURVIVE_EV_FENCED, .err = err, .watchdog = !err && f->watchdog};
+    struct survive_event ev = {.kind = SURVIVE_EV_FENCED,
+                               .err = err,
+                               .watchdog = !err && f->watchdog,
+                               .watchdog_fails = !err && protect_watchdog_fails(d, f)};
 
     if (!err) {
         d->protect->fence = *f;

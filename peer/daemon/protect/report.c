@@ -96,7 +96,8 @@ static void report_replica(struct daemon *d, const struct survive_view *v,
 
     *out = (struct protect_report){.guest = e->guest,
                                    .env = pg ? pg->recipe.description.vifs[0].environment : e->env,
-                                   .holds = v->lack == SURVIVE_LACKS_NOTHING && !v->resigned,
+                                   .holds = v->lack == SURVIVE_LACKS_NOTHING && !v->resigned &&
+                                            !v->unfenced,
                                    .off = v->off,
                                    .no_room = v->lack == SURVIVE_LACKS_ROOM,
                                    .lasting = daemon_now() - v->since,
@@ -119,6 +120,10 @@ static void report_replica(struct daemon *d, const struct survive_view *v,
     else if (v->role == SURVIVE_TAKING && v->lack != SURVIVE_LACKS_TENURE)
         snprintf(out->missing, PROTECT_WHY, "it is being started%s%s", v->why[0] ? ": " : "",
                  v->why);
+    else if (v->unfenced && v->lack == SURVIVE_LACKS_NOTHING)
+        snprintf(out->missing, PROTECT_WHY,
+                 "its host can't arm a watchdog, so a failover needs your yes: see `violin status` "
+                 "there");
     else
         say_lack(d, v, out->missing);
     if (out->holds && verify_guest_differs(d, &e->guest))

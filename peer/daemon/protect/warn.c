@@ -51,12 +51,18 @@ static void warn_of_watchdog(struct daemon *d, bool needed)
     struct protect_host host;
 
     protect_host(d, &host);
-    daemon_warn(d, WARN_WATCHDOG,
-                needed && d->protect->fence_known && !host.watchdog
-                    ? "this host has no watchdog (%s): if it dies, its protected guests are "
-                      "started elsewhere only after %.0f s"
-                    : NULL,
-                d->protect->fence.why, (double)host.wait / VI_SEC);
+    if (!needed || !d->protect->fence_known || host.watchdog)
+        daemon_warn(d, WARN_WATCHDOG, NULL);
+    else if (protect_watchdog_fails(d, &d->protect->fence))
+        daemon_warn(d, WARN_WATCHDOG,
+                    "this host has no watchdog (%s): if it dies, its protected guests wait for "
+                    "`violin guest start --yes`",
+                    d->protect->fence.why);
+    else
+        daemon_warn(d, WARN_WATCHDOG,
+                    "this host has no watchdog (%s): if it dies, its protected guests are "
+                    "started elsewhere only after %.0f s",
+                    d->protect->fence.why, (double)host.wait / VI_SEC);
 }
 
 static void warn_of_slowness(struct daemon *d)

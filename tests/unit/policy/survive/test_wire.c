@@ -93,6 +93,7 @@ static void draw_item(struct survive_item *item, enum survive_item_kind kind)
     item->swaps = kind >= ITEM_TARGET && below(2);
     item->awaited = kind == ITEM_JOIN && below(2);
     item->relieved = kind == ITEM_JOIN && below(2);
+    item->unfenced = kind == ITEM_JOIN && below(2);
     item->drained = kind == ITEM_JOINED && below(2);
     if (kind == ITEM_JOINED) {
         item->fitness = below(SURVIVE_FIT + 1);
