@@ -5,7 +5,7 @@ tests/xen/check_homes.py has volumes and qcow2, and writes that Violin doesn't s
 import os
 
 from harness import main, test
-from lab import Lab, call, wait_for
+from lab import Lab, call, run, wait_for
 from mortal import events
 
 SIZE = 2 << 20
@@ -158,6 +158,31 @@ def removing_a_disk_names_the_guest_that_needs_it():
     wait_for("it is no reboot", lambda: "reason" not in call(host.socket, "guest.show", {"guest": "g"})["status"])
     said = host.violin("disk", "remove", "root", "--yes")
     assert "Violin can't start g without this disk" in said.stderr and "web/root.img" in files_on(host), said
+
+
+@test
+def a_partition_leaves_only_after_a_yes():
+    """it can't be renamed, so scripts would go on reading its old data"""
+    with open(f"{lab.dir}/drive", "wb") as f:
+        f.truncate(SIZE)
+    device = run("losetup", "--find", "--show", f"{lab.dir}/drive").stdout.strip()
+    try:
+        with open(h1.conf, "a") as f:
+            f.write(f'disk-adopt += {{"{device}"}}\n')
+        h1.violin("config", "reload")
+        lab.guest(h1, "part", bridge=h1.json("env", "show", "e")["bridge"], disk=device, memory=32, maxmem=32, used=16)
+        wait_for("it is pinned", lambda: "would keep old data" in h1.violin("guests").stdout)
+
+        assert "would keep old data" in h1.violin("migrate", "part", check=False).stderr
+        h1.violin("delegate", "host3", "operate")
+        for host in h1, h3:
+            wait_for("it asks first", lambda: f"{device} can't be renamed" in host.violin("migrate", "part", "host2", check=False).stderr)
+            assert lab.where("part") == [h1]
+
+        h1.violin("migrate", "part", "host2", "--yes", timeout=240)
+        assert lab.where("part") == [h2] and "old data" not in h2.violin("guests").stdout
+    finally:
+        run("losetup", "--detach", device)
 
 
 with lab:

@@ -104,6 +104,22 @@ static int look_up_snapshots(struct cli_client *c, const struct args *a, void *u
     return CLI_OK;
 }
 
+/* Nothing tells a backup script that the partition which it reads has become a stale copy. */
+static int confirm_partitions(struct cli_client *c, const struct args *a)
+{
+    const msgpack_object *guest = cli_peek(c, "guest.details", CLI_PARAM("guest", a->arg[0]));
+    char paths[CLI_LOSS_MAX] = "";
+
+    for (const msgpack_object *disk = NULL; cli_each(cli_get(guest, "disks"), &disk);)
+        if (cli_get(disk, "partition"))
+            vi_text_item(paths, sizeof paths, ", ", "%s", cli_text(disk, "partition"));
+    return paths[0] ? cli_confirm(a,
+                                  "%s can't be renamed, so scripts on this guest's present host "
+                                  "will read old data there",
+                                  paths)
+                    : CLI_OK;
+}
+
 int cli_migrate(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
@@ -113,6 +129,8 @@ int cli_migrate(struct cli_client *c, struct args *a)
     if (a->max_pause && envfile_set(&f, "max-pause", a->max_pause, why, sizeof why))
         return cli_usage("%s", why);
     if (a->drop_snapshots && !a->yes && (err = cli_confirm_stakes(c, a, look_up_snapshots, NULL)))
+        return err;
+    if (a->arg[1] && !a->yes && (err = confirm_partitions(c, a)))
         return err;
 
     const struct cli_param *p = CLI_PARAMS(

@@ -129,6 +129,8 @@ static void write_disk(struct daemon *d, struct vi_writer *w, const struct hv_di
     put_bool(w, "writable", !k->readonly);
     if (copy || image)
         put_uint(w, "size", copy ? copy->record.sectors * DISK_SECTOR : image->size);
+    if (copy && disk_keeps_its_name(&copy->record))
+        put_text(w, "partition", copy->record.below);
     if (copy && copy->qcow2_snapshots)
         put_uint(w, "qcow2_snapshots", copy->qcow2_snapshots);
     vi_close(w);

@@ -3,6 +3,7 @@
 
 #include "peer/base/index/lists.h"
 #include "peer/common/keeper/standalone.h"
+#include "peer/daemon/host/lookup.h"
 
 /* Each `why` fits into POLICY_WHY and HOSTVIEW_WHY. */
 static const struct host_pin configured = {"it is pinned by its host's configuration",
@@ -14,6 +15,23 @@ static const struct host_pin released = {"it is released, and its file names thi
 static const struct host_pin differing = {"a disk of it differs from its standby copy",
                                           "repair that with `violin disk verify DISK --repair`"};
 
+/* The operator's scripts would go on reading the stale copy, which can't be renamed. */
+static const struct host_pin on_partition = {
+    "its partition would keep old data under its name",
+    "stop the scripts that read it, and use `violin migrate GUEST HOST --yes`"};
+
+static bool has_partition(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct host_disks *all = host_disks(d);
+    struct found_guest user;
+
+    for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
+        if (k->record.kind == DISK_TRUE && disk_keeps_its_name(&k->record) &&
+            host_find_by_disk(d, &k->record.id, &user) && vi_id_equal(&user.uuid, guest))
+            return true;
+    return false;
+}
+
 const struct host_pin *host_pinned(const struct daemon *d, const struct vi_id *guest,
                                    const char *name)
 {
@@ -23,5 +41,7 @@ const struct host_pin *host_pinned(const struct daemon *d, const struct vi_id *g
         return &configured;
     if (g && guest_is_released(&g->is))
         return &released;
-    return d->host->hooks->copies_differ(d, guest) ? &differing : NULL;
+    if (d->host->hooks->copies_differ(d, guest))
+        return &differing;
+    return has_partition(d, guest) ? &on_partition : NULL;
 }

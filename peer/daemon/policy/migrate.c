@@ -146,7 +146,12 @@ static void choose(struct daemon *d, const struct policy_choosing *c)
     char why[HANDOVER_WHY] = "";
     struct vi_id peer;
     int err = policy_operator_choice(d->policy, daemon_now(), &c->guest, &peer, why, sizeof why);
-    if (may_pass(err) || (err == VI_EUNSUPPORTED && is_movable_now(d, c)))
+    const struct hv_guest *g = host_guest(d, &c->guest);
+    const struct host_pin *pin = g ? host_pinned(d, &g->uuid, g->name) : NULL;
+
+    if (pin) /* the policy may not know that yet */
+        rpc_error(c->call, VI_EUNSUPPORTED, "%s can't move: %s", g->name, pin->why);
+    else if (may_pass(err) || (err == VI_EUNSUPPORTED && is_movable_now(d, c)))
         ask_hosts_for_room(d, c);
     else if (err)
         rpc_error(c->call, err, "%s", why);
@@ -316,6 +321,9 @@ void policy_send_guest(struct daemon *d, const struct policy_effect *fx)
                                  .outlook = dec->outlook};
     char why[HANDOVER_WHY] = "";
 
-    if (handover_start(d, &fx->guest, &fx->peer, dec->text, &wish, NULL, why, sizeof why))
+    const struct host_pin *pin = host_pinned(d, &fx->guest, dec->name);
+    if (pin) /* since the policy's last snapshot */
+        policy_guest_moved(d, &fx->guest, &fx->peer, VI_EREFUSED, pin->why, false);
+    else if (handover_start(d, &fx->guest, &fx->peer, dec->text, &wish, NULL, why, sizeof why))
         policy_guest_moved(d, &fx->guest, &fx->peer, VI_EREFUSED, why, false);
 }

@@ -73,6 +73,8 @@ void disk_device_name(const char *name, char out[DISK_NAME]);
 
 /* A misnamed copy is still to be renamed. */
 bool disk_is_at_home(const struct disk_record *r);
+/* Is it on a device that can't be renamed when it becomes a stale copy, such as a partition? */
+bool disk_keeps_its_name(const struct disk_record *r);
 bool disk_is_qcow2(const struct disk_record *r);
 bool disk_is_misnamed(const struct disk_record *r);
 /* Is it a stale copy with a name like GUEST-xvda? A guest that is made again needs that name for

@@ -69,7 +69,7 @@ static int check_zeros(const char *path, char *why, size_t cap)
 static int check_reuse(const struct disk_store *s, const struct disk_record *there, char *why,
                        size_t cap)
 {
-    if (disk_is_at_home(there) && there->home.kind == HOME_DEVICE) /* see store_home_reuse() */
+    if (disk_keeps_its_name(there)) /* see store_home_reuse() */
         return 0;
 
     const struct disk_place at = disk_store_outside(s, there);

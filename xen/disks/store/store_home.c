@@ -25,6 +25,11 @@ bool disk_is_qcow2(const struct disk_record *r)
     return r->home.kind == HOME_QCOW2 && r->below[0];
 }
 
+bool disk_keeps_its_name(const struct disk_record *r)
+{
+    return disk_is_at_home(r) && r->home.kind == HOME_DEVICE;
+}
+
 bool disk_is_misnamed(const struct disk_record *r)
 {
     return disk_is_at_home(r) && r->home.kind != HOME_DEVICE &&

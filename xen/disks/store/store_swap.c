@@ -13,8 +13,7 @@ bool disk_has_device(const struct disk_record *r)
 /* See store_home_reuse() for the reasons. */
 bool disk_can_stay(const struct disk_record *r)
 {
-    return r->kind == DISK_TRUE && !disk_is_qcow2(r) &&
-           !(disk_is_at_home(r) && r->home.kind == HOME_DEVICE);
+    return r->kind == DISK_TRUE && !disk_is_qcow2(r) && !disk_keeps_its_name(r);
 }
 
 static void set_swap(struct disk_store *s, const struct disk_record *r, enum disk_swap swap)
