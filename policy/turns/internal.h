@@ -127,8 +127,9 @@ struct turn_job {
     double used_s, waited_s;
     /* A visitor's rank goes by these, since its home can state any times, and change `run-time`. */
     struct turn_seen {
-        double used_s, waited_s; /* in this domain */
-        uint32_t run_time_s;     /* when its turn began */
+        double used_s, waited_s;   /* in this domain */
+        uint32_t run_time_s;       /* when its turn began */
+        uint32_t least_run_time_s; /* since then; this counts for an own job, too */
     } seen;
 
     unsigned n_spots;

@@ -270,7 +270,9 @@ static void count_time(struct turn_job *j, double passed_s)
         j->seen.waited_s += j->shape.is_active || j->answer.is == ANSWER_WAITS ? passed_s : 0;
     }
     if (!j->shape.is_active || !j->seen.run_time_s)
-        j->seen.run_time_s = j->terms.run_time_s;
+        j->seen.run_time_s = j->seen.least_run_time_s = j->terms.run_time_s;
+    if (j->terms.run_time_s && j->terms.run_time_s < j->seen.least_run_time_s)
+        j->seen.least_run_time_s = j->terms.run_time_s;
 }
 
 void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double passed_s)

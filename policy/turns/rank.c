@@ -49,11 +49,15 @@ double turn_left_s(const struct turn_job *j)
     return left_s(j->terms.run_time_s, j->used_s);
 }
 
-/* Of a visitor's first and present `run-time`, the worse one counts, so no change gains it time. */
+/* Of a visitor's first and present `run-time`, the worse one counts, so no change gains it time.
+ * An own job that has overrun any estimate of its turn counts as overrunning, whatever it says now.
+ */
 double turn_believed_left_s(const struct turn_job *j)
 {
+    bool has_overrun = j->seen.least_run_time_s && j->used_s >= j->seen.least_run_time_s;
+
     if (j->is.at_home)
-        return turn_left_s(j);
+        return fmax(turn_left_s(j), has_overrun ? j->used_s : 0);
 
     return fmax(VISITOR_LEAST_S, fmax(left_s(j->seen.run_time_s, j->seen.used_s),
                                       left_s(j->terms.run_time_s, j->seen.used_s)));

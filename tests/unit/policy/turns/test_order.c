@@ -440,6 +440,22 @@ static double turnaround_behind(uint32_t estimate_s)
     return turnaround_s(honest);
 }
 
+static void test_a_renewed_estimate_prolongs_no_turn(void **state)
+{
+    (void)state;
+    open_world(1, 0);
+    struct job *endless = begin((struct job){.run_time_s = 9 * HOUR});
+    endless->run_time_s = MINUTE;
+    run_for(2 * PERIOD);
+
+    struct job *honest = order((struct job){.run_time_s = 20 * MINUTE});
+    while (honest->stage != IS_OVER && endless->done_s < HOUR) {
+        endless->run_time_s = (uint32_t)endless->done_s + MINUTE / 2;
+        run_for(2 * PERIOD);
+    }
+    assert_true(honest->stage == IS_OVER && endless->done_s < 20 * MINUTE);
+}
+
 static void test_an_overrun_estimate_gains_little(void **state)
 {
     (void)state;
@@ -623,6 +639,7 @@ int main(void)
         WORLD_TEST(test_a_cancelled_job_leaves_the_queue),
         WORLD_TEST(test_a_cancelled_job_gives_its_place_back),
         WORLD_TEST(test_a_domain_without_jobs_falls_silent),
+        WORLD_TEST(test_a_renewed_estimate_prolongs_no_turn),
         WORLD_TEST(test_an_overrun_estimate_gains_little),
         WORLD_TEST(test_a_large_job_does_not_starve),
         WORLD_TEST(test_it_does_not_starve_in_mode_observe_either),
