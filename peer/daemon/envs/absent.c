@@ -17,6 +17,7 @@ struct search {
     envs_absent_each *each;
     void *arg;
     bool only_stopped; /* it is for hosts with envs_tag_only_stopped(), which may take no part */
+    bool of_living;    /* it is for the other members that are alive, instead of the absent ones */
 };
 
 void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1])
@@ -31,6 +32,12 @@ static bool is_absent(struct daemon *d, const struct vi_id *host)
     if (vi_id_equal(host, &d->me.id) || keyring_revoked(d->keyring, host))
         return false;
     return !net_may_live(d, host);
+}
+
+static bool is_sought(const struct search *s, const struct vi_id *host)
+{
+    return s->of_living ? !vi_id_equal(host, &s->d->me.id) && net_is_alive(s->d, host)
+                        : is_absent(s->d, host);
 }
 
 static bool has_tag(const struct env_tags *t, const uint8_t tag[ENV_TAG_SIZE])
@@ -93,7 +100,7 @@ static void go_through(const struct search *s, const struct vi_id *key,
     struct absent_host h;
 
     cert_peer_id(&h.id, first->key);
-    unsigned list = first->n && is_absent(s->d, &h.id) ? list_of(&h.id, key) : ENV_LISTS;
+    unsigned list = first->n && is_sought(s, &h.id) ? list_of(&h.id, key) : ENV_LISTS;
     if (list == ENV_LISTS)
         return;
 
@@ -126,7 +133,7 @@ static int search(struct search s)
     size_t pos = 0;
     while (gossip_record_next(d->gossip, &pos, &r))
         if ((r.kind == ENV_RECORD_TAKES_PART || r.kind == ENV_RECORD_ALSO_TAKES_PART) &&
-            is_absent(d, &r.origin) && !decode_signed(env_takes_part, &t, r.bytes, r.len))
+            is_sought(&s, &r.origin) && !decode_signed(env_takes_part, &t, r.bytes, r.len))
             go_through(&s, &r.key, &t);
 
     struct store_rows stored = store_rows(d->store, STORE_TAKES_PART);
@@ -141,6 +148,11 @@ static int search(struct search s)
 int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
 {
     return search((struct search){d, each, arg, .only_stopped = false});
+}
+
+int envs_living_with_stopped(struct daemon *d, envs_absent_each *each, void *arg)
+{
+    return search((struct search){d, each, arg, .only_stopped = true, .of_living = true});
 }
 
 int envs_absent_with_stopped(struct daemon *d, envs_absent_each *each, void *arg)

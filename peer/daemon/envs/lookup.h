@@ -18,6 +18,8 @@ bool envs_needs_release(const struct found_guest *g);
 /* absent.c: as envs_absent(), for hosts that keep guests of an environment, of which none runs or
  * is a node. */
 int envs_absent_with_stopped(struct daemon *d, envs_absent_each *each, void *arg);
+/* The same for the other members that are alive. */
+int envs_living_with_stopped(struct daemon *d, envs_absent_each *each, void *arg);
 /* As envs_say_absent(), for a host that may have any guest of e, even one that is off. */
 bool envs_say_any_absent(struct daemon *d, const struct env *e, char *why, size_t cap);
 

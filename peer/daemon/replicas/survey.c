@@ -17,8 +17,8 @@
 #include "peer/daemon/replicas/internal.h"
 
 #define MEMBERS_MOST 256 /* of a large domain, that are asked although they take no part */
-/* With this one, a representative, and each guest's present and former host. */
-#define HOSTS_MOST (2 + ENV_PARTICIPANTS + 2 * REPLICAS_MAX + MEMBERS_MOST)
+/* With this one, a representative, and each guest's present, announced and former host. */
+#define HOSTS_MOST (2 + ENV_PARTICIPANTS + 3 * REPLICAS_MAX + MEMBERS_MOST)
 
 struct asked_host {
     struct vi_id id, after;
@@ -528,10 +528,21 @@ static void add_extra_host(struct survey *s, const struct vi_id *id)
         s->host[s->n_hosts++] = (struct asked_host){.id = *id, .is_extra = true};
 }
 
-/* In a large domain, the roster passes over hosts whose only guests are off and no nodes. And only
- * a witness, which needs no guests, counts an absent host whose guests await their failover. */
+static void add_host_with_stopped(void *survey, const struct absent_host *h, const struct env *e)
+{
+    struct survey *s = survey;
+
+    if (vi_id_equal(&e->def.id, &s->env))
+        add_extra_host(s, &h->id);
+}
+
+/* In a large domain, the roster passes over hosts whose only guests are off and no nodes. They say
+ * so in the gossip, but that may lag. And only a witness, which needs no guests, counts an absent
+ * host whose guests await their failover. */
 static void add_members(struct survey *s)
 {
+    (void)envs_living_with_stopped(s->d, add_host_with_stopped, s);
+
     const unsigned most = s->n_hosts + MEMBERS_MOST;
     struct gossip_member m;
 
