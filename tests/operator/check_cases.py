@@ -12,6 +12,7 @@ import burst_cases  # noqa: E402, F401
 import cases  # noqa: E402, F401
 import copy_cases  # noqa: E402, F401
 import crowding_cases  # noqa: E402, F401
+import default_cases  # noqa: E402, F401
 import downtime_cases  # noqa: E402, F401
 import hardware_cases  # noqa: E402, F401
 import lender_cases  # noqa: E402, F401

@@ -79,10 +79,12 @@ static void test_cores_of_dom0_are_not_idle(void **unused)
 {
     const struct policy_load threads = {.cores = 16, .capacity_pct = 3200 - 800};
     const struct policy_load plain = {.cores = 16, .capacity_pct = 1600 - 425};
+    const struct policy_load hybrid = {.cores = 24, .capacity_pct = 3200};
     (void)unused;
 
     assert_true(near(served_work_pct(&threads, INFINITY), 1200 + 1200.0 / 4));
     assert_true(near(served_work_pct(&plain, INFINITY), plain.capacity_pct));
+    assert_true(near(served_work_pct(&hybrid, INFINITY), 2400 + 800.0 / 4));
 }
 
 static void test_an_idle_core_may_be_slower(void **unused)

@@ -17,8 +17,8 @@ static char line[] = "dom0_mem=2G";
 static struct backend lx;
 static struct backend_dom *const dom = &lx.doms[0];
 static struct domain {
-    uint8_t hard[VCPUS], pool;
-    int changes_left; /* until the agent dies */
+    uint8_t hard[VCPUS], pool, dom0; /* 0: dom0 isn't confined */
+    int changes_left;                /* until the agent dies */
     char note[1024];
 } is;
 
@@ -82,10 +82,13 @@ int libxl_cpupool_info(libxl_ctx *ctx, libxl_cpupoolinfo *info, uint32_t pool)
 libxl_vcpuinfo *libxl_list_vcpu(libxl_ctx *ctx, uint32_t domid, int *n, int *cpus)
 {
     libxl_vcpuinfo *all = calloc(VCPUS, sizeof *all);
-    (void)ctx, (void)domid;
+    const uint8_t of_dom0 = is.dom0 ? is.dom0 : 0xff;
+    (void)ctx;
 
     for (unsigned i = 0; i < VCPUS; i++)
-        all[i] = (libxl_vcpuinfo){.cpumap = map_of(is.hard[i]), .cpumap_soft = map_of(NEAR)};
+        all[i] = (libxl_vcpuinfo){.online = true,
+                                  .cpumap = map_of(domid ? is.hard[i] : of_dom0),
+                                  .cpumap_soft = map_of(NEAR)};
     *n = VCPUS;
     *cpus = CPUS;
     return all;
@@ -173,6 +176,20 @@ static void test_only_busy_vcpus_are_pinned(void **unused)
     assert_string_equal(is.note, "");
 }
 
+static void test_dom0_keeps_its_cores(void **unused)
+{
+    (void)unused;
+    is.dom0 = 0x10;
+    run(3);
+    assert_affinities(0x0c, 0xc0, OWN);
+    run(7);
+    assert_affinities(0x0c, 0xc0, OWN);
+
+    is.dom0 = OWN; /* the guest has no other cores */
+    run(7);
+    assert_affinities(0x30, 0xc0, 0x0c);
+}
+
 static void test_pins_end_with_the_peer(void **unused)
 {
     (void)unused;
@@ -240,12 +257,18 @@ static void test_it_tells_the_largest_node(void **unused)
 
     backend_topology(&lx, &host);
     assert_true(host.has_runqueues && host.node_cores == 2 && host.node_free_kb == 3 << 10);
+    assert_int_equal(host.cores, 4);
+
+    lx.topology.cpu[7].first = 7; /* a hybrid CPU's two small cores */
+    backend_topology(&lx, &host);
+    assert_int_equal(host.cores, 5);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_only_busy_vcpus_are_pinned, start_pinned),
+        cmocka_unit_test_setup(test_dom0_keeps_its_cores, start_pinned),
         cmocka_unit_test_setup(test_pins_end_with_the_peer, start_pinned),
         cmocka_unit_test(test_the_next_agent_undoes_them_whenever_one_dies),
         cmocka_unit_test_setup(test_a_damaged_note_is_ignored, start_pinned),
