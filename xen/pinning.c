@@ -5,12 +5,12 @@
 #include "peer/base/assert.h"
 
 struct wish {
-    bool whole_core, is_near;
+    bool whole_core, is_unreserved, is_near;
 };
 
 struct plan {
     const struct pinning_host *host;
-    struct pinning_set taken, busy_cores; /* a core goes by its first CPU */
+    struct pinning_set taken, busy_cores, reserved_cores; /* a core goes by its first CPU */
 };
 
 unsigned pinning_count(const struct pinning_set *s)
@@ -34,11 +34,25 @@ void pinning_host_add(struct pinning_host *h, uint32_t socket, uint32_t core)
     h->has_runqueues |= h->cpus > PINNING_RUNQUEUE || socket != h->cpu[0].socket;
 }
 
+static bool is_reserved(const struct plan *p, unsigned cpu)
+{
+    return pinning_has(&p->reserved_cores, p->host->cpu[cpu].first);
+}
+
+static bool may_use_unreserved(const struct plan *p, const struct pinning_vcpu *v)
+{
+    for (unsigned cpu = 0; cpu < p->host->cpus; cpu++)
+        if (pinning_has(&v->allowed, cpu) && !is_reserved(p, cpu))
+            return true;
+    return false;
+}
+
 static bool suits(const struct plan *p, const struct pinning_vcpu *v, const struct wish *w,
                   unsigned cpu)
 {
     return cpu < p->host->cpus && pinning_has(&v->allowed, cpu) && !pinning_has(&p->taken, cpu) &&
            !(w->whole_core && pinning_has(&p->busy_cores, p->host->cpu[cpu].first)) &&
+           !(w->is_unreserved && is_reserved(p, cpu)) &&
            !(w->is_near && !pinning_has(&v->near, cpu));
 }
 
@@ -94,7 +108,8 @@ static void sort(struct pinning_vcpu *vcpus, unsigned n, struct pinning_vcpu **o
 void pinning_plan(const struct pinning_host *h, struct pinning_vcpu *vcpus, unsigned n)
 {
     static const struct wish wishes[] = {
-        {true, true}, {true, false}, {false, true}, {false, false}};
+        {true, true, true},  {true, true, false},  {true, false, true},  {true, false, false},
+        {false, true, true}, {false, true, false}, {false, false, true}, {false, false, false}};
     struct pinning_vcpu *order[PINNING_CPUS];
     unsigned key[PINNING_CPUS];
     struct plan p = {.host = h};
@@ -104,6 +119,10 @@ void pinning_plan(const struct pinning_host *h, struct pinning_vcpu *vcpus, unsi
         vcpus[i].gets = PINNING_NONE;
     if (!h->has_runqueues || n > PINNING_CPUS)
         return;
+
+    for (unsigned cpu = 0; cpu < h->cpus; cpu++)
+        if (pinning_has(&h->reserved, cpu))
+            pinning_add(&p.reserved_cores, h->cpu[cpu].first);
 
     sort(vcpus, n, order, key);
     for (const struct wish *w = wishes; w < wishes + ARRAY_SIZE(wishes); w++)
@@ -117,6 +136,7 @@ void pinning_plan(const struct pinning_host *h, struct pinning_vcpu *vcpus, unsi
         for (unsigned i = 0; v->gets == PINNING_NONE && i < sizeof contended.bits; i++)
             contended.bits[i] |= v->allowed.bits[i];
     for (struct pinning_vcpu *v = vcpus; v < vcpus + n; v++)
-        if (v->is_fixed || (v->gets != PINNING_NONE && pinning_has(&contended, v->gets)))
+        if (v->gets != PINNING_NONE && (v->is_fixed || pinning_has(&contended, v->gets) ||
+                                        (is_reserved(&p, v->gets) && may_use_unreserved(&p, v))))
             v->gets = PINNING_NONE;
 }

@@ -33,7 +33,8 @@ unsigned pinning_count(const struct pinning_set *s);
 
 struct pinning_host {
     unsigned cpus;
-    bool has_runqueues; /* several; with only one, Xen does as well by itself */
+    bool has_runqueues;          /* several; with only one, Xen does as well by itself */
+    struct pinning_set reserved; /* CPUs to which other vCPUs are confined, such as dom0's */
     struct pinning_cpu {
         uint32_t socket, core; /* as Xen numbers them: each socket's cores begin anew */
         uint16_t first;        /* the lowest CPU of that core */
@@ -53,7 +54,7 @@ struct pinning_vcpu {
 
 /* Whole cores come first, and then nearness to the memory. A vCPU keeps its CPU unless it can have
  * a better one. Where there are more vCPUs than CPUs, none gets any, so that weights divide those.
- */
+ * A vCPU for which only a reserved core is left isn't pinned, unless it may use no other core. */
 void pinning_plan(const struct pinning_host *h, struct pinning_vcpu *vcpus, unsigned n);
 
 #endif

@@ -9,6 +9,9 @@
  */
 #define ALIKE 1.15
 
+#define HYBRID_CORES_LEAST  10
+#define HYBRID_THREADS_MOST 1.5 /* for each core, on average */
+
 double served_part(double capacity_pct, double demand_pct)
 {
     return demand_pct > capacity_pct ? fmax(capacity_pct, 0) / demand_pct : 1;
@@ -33,14 +36,16 @@ bool served_fits(double capacity_pct, double demand_pct, double needs_pct)
     return is_idle || demand_pct + needs_pct <= served_limit_pct(capacity_pct);
 }
 
-/* The capacity leaves out dom0's CPUs, which may be whole cores. */
+/* The capacity leaves out dom0's CPUs, which may be whole cores. A large host with few further
+ * threads has a hybrid CPU, of which most cores have only one. */
 struct served_cores served_cores_of(const struct policy_load *l)
 {
     double cpus = l->capacity_pct / 100;
     double threads_of_core = l->cores ? fmax(1, ceil(cpus / l->cores)) : 1;
+    bool is_hybrid = l->cores >= HYBRID_CORES_LEAST && cpus < HYBRID_THREADS_MOST * l->cores;
+    double cores = is_hybrid ? l->cores : ceil(cpus / threads_of_core);
 
-    return (struct served_cores){fmin(l->capacity_pct, 100 * ceil(cpus / threads_of_core)),
-                                 l->capacity_pct,
+    return (struct served_cores){fmin(l->capacity_pct, 100 * cores), l->capacity_pct,
                                  (l->yield_pct ? l->yield_pct : SERVED_YIELD_PCT) / 100.0};
 }
 

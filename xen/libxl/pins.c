@@ -20,6 +20,8 @@
 #define STILL_BUSY 150
 #define NOTICEABLE 50
 #define SMOOTH     8 /* samples */
+#define ANY_NODE   (-1)
+#define THREADS    2 /* of a core */
 
 /* What Xen says of a guest. */
 struct look {
@@ -73,6 +75,18 @@ static uint32_t count_pool_cpus(struct backend *lx)
     return (uint32_t)n;
 }
 
+/* A hybrid CPU has cores with one thread beside cores with two. */
+static uint32_t count_cores(const struct backend *lx, int node)
+{
+    uint32_t cores = 0;
+
+    for (unsigned cpu = 0; cpu < lx->topology.cpus; cpu++)
+        cores += lx->topology.cpu[cpu].first == cpu &&
+                 lx->node_of[cpu] != LIBXL_CPUTOPOLOGY_INVALID_ENTRY &&
+                 (node == ANY_NODE || lx->node_of[cpu] == (uint32_t)node);
+    return cores;
+}
+
 void backend_topology(struct backend *lx, struct hv_host *host)
 {
     int n = 0;
@@ -82,11 +96,11 @@ void backend_topology(struct backend *lx, struct hv_host *host)
     uint32_t pool_cpus = host->cpus > 1 ? count_pool_cpus(lx) : 0;
     host->pool_cpus = pool_cpus < host->cpus ? pool_cpus : 0;
     host->has_runqueues = lx->topology.has_runqueues;
+    if (lx->topology.cpus)
+        host->cores = count_cores(lx, ANY_NODE);
     for (int i = 0; node && n > 1 && i < n; i++) {
-        uint32_t cores = 0;
+        uint32_t cores = count_cores(lx, i);
 
-        for (unsigned cpu = 0; cpu < lx->topology.cpus; cpu++)
-            cores += lx->node_of[cpu] == (uint32_t)i && lx->topology.cpu[cpu].first == cpu;
         host->node_cores = (uint32_t)vi_greater(host->node_cores, cores);
         if (cores && node[i].free != LIBXL_NUMAINFO_INVALID_ENTRY)
             host->node_free_kb = vi_greater(host->node_free_kb, node[i].free / 1024);
@@ -267,6 +281,46 @@ static bool is_busy(const struct backend_dom *dom, unsigned vcpu)
            dom->pins.load[vcpu] >= (dom->pins.note.cpu[vcpu] ? STILL_BUSY : BUSY);
 }
 
+/* Reserves the CPUs of a vCPU's affinity, if that has no more cores than `n` such vCPUs need. */
+static void reserve(struct backend *lx, struct pinning_set allowed, unsigned n)
+{
+    struct pinning_host *h = &lx->topology;
+    unsigned cpus = pinning_count(&allowed);
+
+    for (unsigned i = 0; cpus <= THREADS * n && cpus < h->cpus && i < sizeof allowed.bits; i++)
+        h->reserved.bits[i] |= allowed.bits[i];
+}
+
+/* dom0 carries the guests' messages, so it needs its CPUs however idle it is now. */
+static void reserve_for_dom0(struct backend *lx)
+{
+    int n = 0, host_cpus;
+    libxl_vcpuinfo *vcpu = libxl_list_vcpu(lx->ctx, 0, &n, &host_cpus);
+    if (!vcpu)
+        return;
+
+    for (int i = 0; i < n; i++)
+        if (vcpu[i].online)
+            reserve(lx, set_of(&vcpu[i].cpumap), (unsigned)n);
+    libxl_vcpuinfo_list_free(vcpu, n);
+}
+
+static bool runs_at_times(const struct backend_dom *dom, unsigned vcpu)
+{
+    return !dom->parked && !is_busy(dom, vcpu) && dom->pins.load[vcpu] >= NOTICEABLE;
+}
+
+static void reserve_for_guest(struct backend *lx, const struct look *k)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < k->n; i++)
+        n += runs_at_times(k->dom, i);
+    for (unsigned i = 0; i < k->n; i++)
+        if (runs_at_times(k->dom, i))
+            reserve(lx, common(own_of(lx, k, i), k->pool), n);
+}
+
 static struct pinning_vcpu *list_busy(const struct backend *lx, const struct look *k,
                                       struct pinning_vcpu *out)
 {
@@ -319,6 +373,12 @@ void backend_pins_look(struct backend *lx)
     struct pinning_vcpu *busy = calloc(n_vcpus + 1, sizeof *busy), *end = busy;
     for (unsigned i = 0; busy && i < n; i++)
         end = list_busy(lx, &looks[i], end);
+
+    lx->topology.reserved = (struct pinning_set){{0}};
+    if (end != busy && lx->topology.has_runqueues)
+        reserve_for_dom0(lx);
+    for (unsigned i = 0; i < n; i++)
+        reserve_for_guest(lx, &looks[i]);
     if (busy)
         pinning_plan(&lx->topology, busy, (unsigned)(end - busy));
 

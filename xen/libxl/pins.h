@@ -27,7 +27,7 @@ void pins_sample(struct pins *p, unsigned vcpu, bool is_runnable);
 void backend_pins_look(struct backend *lx);
 void backend_pins_allow(struct backend_op *op); /* HV_SET_SPREAD */
 void backend_unpin_all(struct backend *lx);
-/* Fills in the host's NUMA nodes and runqueues. */
+/* Fills in the host's cores, NUMA nodes and runqueues. */
 void backend_topology(struct backend *lx, struct hv_host *host);
 
 #endif

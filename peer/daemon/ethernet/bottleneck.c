@@ -74,7 +74,7 @@ const char *bottleneck_remedy(enum bottleneck_kind kind)
                "one host";
     case BOTTLENECK_CPUS:
         return "Give dom0 more vCPUs, and CPUs of its own: `dom0_max_vcpus` and `dom0_vcpus_pin` "
-               "on Xen's command line";
+               "on Xen's command line, and `vm.cpumask` in xl.conf";
     case BOTTLENECK_MOST: return "Keep guests that talk much on one host, or use more hosts";
     case BOTTLENECK_LINK:
         return "Use a faster link or a bond, or limit an environment with `violin env limit`";
