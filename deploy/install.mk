@@ -9,6 +9,9 @@ $(MANPAGES): $(BUILD)/man/violin-%.7: %.md deploy/doc/man.sh
 	@mkdir -p $(@D)
 	$(Q)deploy/doc/man.sh $< > $@.new && mv $@.new $@
 
+# The manual links to these, so they are installed beside it.
+LINKED_PAGES := tests/bench/README.md deploy/guest/README.md $(wildcard peer/daemon/*/rules.md policy/*/rules.md xen/*/rules.md)
+
 # A file of deploy/ that names installed ones: its name there, its mode, its place below PREFIX.
 prefixed = sed 's,@PREFIX@,$(PREFIX),g' deploy/$(1) | install -D -m $(2) /dev/stdin $(DESTDIR)$(PREFIX)/$(3)
 # systemd reads changed units only when it is told to.
@@ -53,7 +56,7 @@ install: $(BUILD)/violin $(BUILD)/rounds.so
 	install -m 644 deploy/status-page.png deploy/CHANGELOG.md $(DESTDIR)$(PREFIX)/share/doc/violin/deploy
 	install -m 644 deploy/doc/*.md $(DESTDIR)$(PREFIX)/share/doc/violin/deploy/doc
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/violin/deploy/reference deploy/reference/*.md
-	install -D -m 644 tests/bench/README.md $(DESTDIR)$(PREFIX)/share/doc/violin/tests/bench/README.md
+	for f in $(LINKED_PAGES); do install -D -m 644 $$f $(DESTDIR)$(PREFIX)/share/doc/violin/$$f || exit; done
 	@if command -v lowdown >/dev/null; then $(MAKE) $(MANPAGES) && install -d $(DESTDIR)$(PREFIX)/share/man/man7 && \
 	    install -m 644 $(MANPAGES) $(DESTDIR)$(PREFIX)/share/man/man7; else \
 	    echo 'lowdown is not installed: the pages of deploy/doc are installed as Markdown, not as manual pages'; fi
