@@ -9,7 +9,7 @@
 #define MIGRATION_EVENTS(X) \
     X(MOVING, "moving", "a guest", "The policy has decided that it migrates, or suggests it.") \
     X(MOVED, "moved", "a guest", \
-      "It has left this host. Words: `from`, `to`, `environment`, `why`.") \
+      "It has left this host. Words: `from`, `to`, `environment`, `why`, `uuid`.") \
     X(ARRIVED, "arrived", "a guest", "It has come. Words as for `moved`.") \
     X(FAILED, "failed", "a guest", "It could not migrate. Words as for `moved`.") \
     X(ENVMOVE, "envmove", "an environment", "Its move to another domain. Words: `domain`, `end`.") \

@@ -99,6 +99,8 @@ enum store_kind {
     STORE_DOMAIN_MODE = 72, /* peer/daemon/remote/mode/mode_record.h */
     STORE_CPU_LEVEL = 74,   /* what all members offer: peer/daemon/places/cpus.c */
     STORE_LOAD = 77,        /* of the past day: peer/daemon/answers/details/load_day.h */
+    STORE_JOB_DAY = 177,    /* a page of peer/daemon/answers/details/job_day.h */
+    STORE_LOST = 178,       /* guests of `xl`: peer/daemon/answers/details/lost_guests.h */
     STORE_OPERATION = 91,   /* peer/common/operation/record.c */
     STORE_USAGE = 78,       /* of an environment on one day: peer/daemon/usage/wire.h */
     STORE_METER = 79,       /* up to where that is counted: peer/daemon/usage/meter.h */

@@ -120,7 +120,7 @@ static void turn(struct daemon *d)
         guests_waits_turn(d, protect_is_outdated);
         handover_turn(d, now);
         sleep_turn(d, now);
-        answers_load_turn(d, now);
+        answers_logs_turn(d, now);
         envs_warn_of_absent(d, now, remote_name_seen, sleep_sleeps);
         remote_turn(d, now);
         backups_turn(d, now);
@@ -332,6 +332,7 @@ static void close_all(struct peer *p)
     remote_tunnels_close(d);
     images_close(d);
     backups_close(d);
+    answers_logs_close(d);
     replicas_close(d);
     snapshots_close(d);
     standby_close(d);

@@ -41,7 +41,7 @@ def history_outlives_restarts():
     lab.wait_members(3)
     left = h1.json("history", "g0", "--kind", "move", "--since", "1h")
     [m] = [r for r in left["records"] if r["kind"] == "moved"]
-    assert m["words"] == {"from": "host1", "to": "host2", "environment": "cell", "why": "ordered by an operator"}, m
+    assert m["words"].pop("uuid") and m["words"] == {"from": "host1", "to": "host2", "environment": "cell", "why": "ordered by an operator"}, m
     assert m["numbers"]["duration_s"] > 0 and m["numbers"]["pause_s"] >= 0 and m["numbers"]["bytes"] > 0, m
     assert left["summary"]["moved"] == 1 and left["summary"]["failed"] == 0 and "mean_pause_s" in left["summary"], left
     for name in ("g0", "cell", "host1", "guest:g0", "env:cell", "host2"):

@@ -29,8 +29,10 @@ void answers_do_domain_news(struct daemon *d, struct rpc_call *call);
 
 /* details/details.c: the load of all hosts in the past day, and the details of their guests */
 void answers_do_domain_details(struct daemon *d, struct rpc_call *call);
-/* details/load_log.c: takes a sample of this host's load when one is due. */
-void answers_load_turn(struct daemon *d, vi_time now);
+/* details/logs.c: takes samples of this host's load, jobs and guests when they are due. */
+void answers_logs_turn(struct daemon *d, vi_time now);
+/* Stores the latest ones. */
+void answers_logs_close(struct daemon *d);
 
 /* members.c */
 void answers_do_members(struct daemon *d, struct rpc_call *call);

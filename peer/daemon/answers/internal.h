@@ -27,6 +27,9 @@ void answers_switch_write_env(struct daemon *d, struct vi_writer *w, const struc
 /* Both write an address as a text. */
 void answers_write_ip(struct vi_writer *w, const uint8_t ip[IP_BYTES]);
 
+/* details/logs.c: writes the fields `jobs`, for the time from `since` on, and `lost`. */
+void answers_write_logs(struct daemon *d, struct vi_writer *w, vi_time since);
+
 /* env_paths.c */
 void answers_datapath_write_env(struct daemon *d, struct vi_writer *w, const struct env *e);
 

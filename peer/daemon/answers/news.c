@@ -1,5 +1,5 @@
-/* The method `domain.news`: each host's warnings, and which of its guests migrate, did lately or
- * were taken over. */
+/* The method `domain.news`: each host's warnings, which of its guests migrate, did lately or
+ * were taken over, and what jobs have done there. */
 #include "peer/daemon/answers/internal.h"
 
 #include <stdlib.h>
@@ -71,6 +71,7 @@ static bool read_past(struct past *p, const struct event *ev, uint64_t seq, cons
     vi_writer_init(&w, p->map, sizeof p->map);
     vi_open_map(&w);
     put_text(&w, "guest", ev->subject);
+    put_text_if_any(&w, "uuid", event_word_of(ev, "uuid"));
     put_text(&w, "from", from ? from : "");
     put_text(&w, "to", to);
     put_uint(&w, "seq", seq);
@@ -180,7 +181,14 @@ void answers_do_host_news(struct daemon *d, struct rpc_call *call)
             write_migration(d, w, &v);
     vi_close(w);
 
+    put_array(w, "parked");
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (g->parked)
+            vi_write_str(w, UUID_TEXT_OF(&g->uuid));
+    vi_close(w);
+
     vi_time since = vi_clock_wall() - (vi_time)since_s * VI_SEC;
+    answers_write_logs(d, w, since);
     read_new_rows(d, s);
     write_past(w, s, since, false);
     write_past(w, s, since, true);

@@ -73,6 +73,7 @@ struct daemon {
     struct backups *backups;            /* backup/ */
     struct news *news;                  /* answers/ */
     struct load_log *load_log;          /* answers/ */
+    struct past_logs *past_logs;        /* answers/ */
     struct protection_surveys *surveys; /* answers/ */
     struct recovery *recovery;
     struct usage *usage;

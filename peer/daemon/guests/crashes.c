@@ -68,7 +68,8 @@ static void warn_of(struct daemon *d, const struct kept_guest *g, unsigned more)
     if (g->crashes.n > 1)
         vi_text_add(what, sizeof what, " %u times in a row", g->crashes.n);
     if (more)
-        vi_text_add(what, sizeof what, " (and %u more guests have)", more);
+        vi_text_add(what, sizeof what, " (and %u more %s)", more,
+                    more == 1 ? "guest has" : "guests have");
 
     bool down = is_down(d, g);
     if (down && !g->starting && !made && host_guest(d, &g->is.uuid))

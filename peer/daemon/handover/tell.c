@@ -59,6 +59,7 @@ void handover_record_over(struct daemon *d, const struct handover_effect *fx,
         if (t->pause && !fx->err)
             event_number(ev, "pause_s", (double)t->pause / 1e6);
     }
+    event_word(ev, "uuid", UUID_TEXT_OF(&fx->guest->uuid));
     event_number(ev, "memory_mib", (double)fx->guest->kb / 1024);
     if (fx->guest->n_disks)
         said_disks(d, fx, ev);

@@ -209,6 +209,7 @@ static void start(struct protected_guest *pg)
                           from);
         event_word(ev, "from", from);
         event_word(ev, "to", d->me.name);
+        event_word(ev, "uuid", UUID_TEXT_OF(&pg->guest));
         daemon_history(d, ev);
         host_owner_set(d, &pg->guest, &d->me.id, pg->epoch);
     }

@@ -8,7 +8,7 @@
 #include "peer/base/fields.h"
 
 /* Clients that may only read can ask for these, and must leave room for other calls. */
-#define ROUNDS_MOST 2
+#define ROUNDS_MOST 4
 #define AT_ONCE     6
 #define DEPTH_MOST  (VI_WIRE_DEPTH - 3) /* of a result, which becomes a part of the answer */
 

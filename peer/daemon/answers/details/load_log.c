@@ -35,7 +35,7 @@ static void store_day(struct daemon *d, const struct load_day *day)
     (void)store_put(d->store, STORE_LOAD, &only_key, b, load_day_encode(day, b));
 }
 
-void answers_load_turn(struct daemon *d, vi_time now)
+void load_log_turn(struct daemon *d, vi_time now)
 {
     struct load_log *kept = d->load_log ? d->load_log : (d->load_log = open_log(d, now));
     const struct policy_load *l = policy_own_load(d->policy);
