@@ -61,13 +61,13 @@ model: need-analysis
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 model \
 	    "$(PYTHON) tests/model/check_model.py --build $(BUILD)/model $(if $(filter 0,$(VARIANTS)),--no-variants)"
 
-# The status page in Chromium, and the metrics and alert rules by promtool.
+# The status page in Chromium, and the metrics and alert rules by promtool. QUICK=1 leaves out the jobs, which take minutes.
 .PHONY: check-web
 check-web: need-web
 	$(Q)tests/web/promtool.sh $(BUILD)/web/tools
 	$(Q)$(MAKE) faults
 	$(Q)PATH="$$PATH:$(abspath $(BUILD))/web/tools/usr/bin" VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 \
-	    $(RUN) --show --timeout 900 --jobs 2 web $(patsubst %,"$(PYTHON) tests/web/check_%.py",live guests page move alerts)
+	    $(RUN) --show --timeout 900 --jobs 2 web $(patsubst %,"$(PYTHON) tests/web/check_%.py",$(if $(QUICK),,jobs) live guests page move alerts parts)
 
 # Traffic takes the network of `advertise`, falls back, and returns.
 .PHONY: check-second-network

@@ -22,6 +22,8 @@ INCLUDE(guest, "guest.js");
 INCLUDE(guests, "guests.js");
 INCLUDE(choices, "choices.js");
 INCLUDE(load, "load.js");
+INCLUDE(jobs, "jobs.js");
+INCLUDE(turns, "turns.js");
 INCLUDE(icon, "icon.svg");
 
 const struct web_file web_files[] = {
@@ -36,5 +38,7 @@ const struct web_file web_files[] = {
     {"/guests.js", "text/javascript; charset=utf-8", web_begin_guests, web_end_guests},
     {"/choices.js", "text/javascript; charset=utf-8", web_begin_choices, web_end_choices},
     {"/load.js", "text/javascript; charset=utf-8", web_begin_load, web_end_load},
+    {"/jobs.js", "text/javascript; charset=utf-8", web_begin_jobs, web_end_jobs},
+    {"/turns.js", "text/javascript; charset=utf-8", web_begin_turns, web_end_turns},
     {"/icon.svg", "image/svg+xml", web_begin_icon, web_end_icon},
     {NULL, NULL, NULL, NULL}};

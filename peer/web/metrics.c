@@ -74,6 +74,22 @@ static void write_own(FILE *out, const msgpack_object *status)
     fprintf(out, "violin_uptime_seconds %.15g\n", cli_get_number(status, "uptime_s", 0));
 }
 
+static void write_parts(FILE *out, const struct metrics_part *all, unsigned n)
+{
+    head(out, "violin_part_age_seconds", "gauge", "Age of this part of the metrics.");
+    for (const struct metrics_part *p = all; p && p < all + n; p++)
+        if (p->has_answer)
+            fprintf(out, "violin_part_age_seconds{part=\"%s\"} %.3f\n", p->name, p->age_s);
+
+    head(out, "violin_part_late", "gauge", "Whether this part is missing or overdue.");
+    for (const struct metrics_part *p = all; p && p < all + n; p++)
+        fprintf(out, "violin_part_late{part=\"%s\"} %d\n", p->name, p->is_late);
+
+    head(out, "violin_part_complete", "gauge", "Whether all hosts have told of this part.");
+    for (const struct metrics_part *p = all; p && p < all + n; p++)
+        fprintf(out, "violin_part_complete{part=\"%s\"} %d\n", p->name, p->is_complete);
+}
+
 struct figure {
     const char *name, *help, *key;
     double unit;
@@ -419,6 +435,29 @@ static void write_jobs(FILE *out, const msgpack_object *jobs)
     write_figures(out, jobs, times, ARRAY_SIZE(times), labels);
 }
 
+static void write_job_use(FILE *out, const msgpack_object *use)
+{
+    static const char *const by_job[] = {"environment", "name",   "id",     "id", "group",
+                                         "group",       "period", "period", NULL};
+    static const char *const by_group[] = {"group", "name", "period", "period", NULL};
+    static const struct figure jobs[] = {
+        {"violin_job_past_running_seconds", "Time for which the job has run in the period.",
+         "running_s", 1},
+        {"violin_job_past_parked_seconds", "Time for which it was parked.", "parked_s", 1},
+        {"violin_job_past_saved_seconds", "Time for which it was saved.", "saved_s", 1},
+        {"violin_job_past_waiting_seconds", "Time for which it has waited to start.", "waiting_s",
+         1}};
+    static const struct figure groups[] = {
+        {"violin_group_vcpu_seconds", "vCPU time that the group's jobs have had in the period.",
+         "vcpu_s", 1},
+        {"violin_group_used_ratio", "Its part of the vCPU time of all groups.", "used_ratio", 1},
+        {"violin_group_shares_ratio", "Its part of the shares of all groups that had jobs.",
+         "shares_ratio", 1}};
+
+    write_figures(out, cli_get(use, "jobs"), jobs, ARRAY_SIZE(jobs), by_job);
+    write_figures(out, cli_get(use, "groups"), groups, ARRAY_SIZE(groups), by_group);
+}
+
 /* ---- this host's replicas ---- */
 
 static void write_replicas(FILE *out, const msgpack_object *status)
@@ -551,10 +590,11 @@ static void write_counts(FILE *out, const struct metrics_counts *c)
 bool metrics_write(FILE *out, const struct metrics_of *m, const struct metrics_counts *c)
 {
     write_own(out, m->status);
-    if (m->status)
+    if (m->status) {
+        write_parts(out, m->parts, m->n_parts);
         write_pool(out, m->status);
-    if (m->status)
         write_replicas(out, m->status);
+    }
     if (m->members)
         write_members(out, m->members);
     if (m->guests && !write_guests(out, cli_get(m->guests, "hosts"), m->details))
@@ -568,6 +608,8 @@ bool metrics_write(FILE *out, const struct metrics_of *m, const struct metrics_c
         write_protection(out, m->protection);
     if (m->queue && cli_length(cli_get(m->queue, "jobs")))
         write_jobs(out, cli_get(m->queue, "jobs"));
+    if (m->news && cli_length(cli_get(m->job_use, "jobs")))
+        write_job_use(out, m->job_use);
     if (m->news) {
         write_news(out, cli_get(m->news, "hosts"));
         write_counts(out, c);

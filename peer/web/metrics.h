@@ -9,10 +9,20 @@
 
 #define METRICS_HOSTS 1024
 
+/* How current the answer to one question is. */
+struct metrics_part {
+    const char *name;
+    bool has_answer, is_late, is_complete;
+    double age_s; /* since its question */
+};
+
 /* The answers of the methods of these names. NULL: there is none. */
 struct metrics_of {
     const msgpack_object *status, *members, *guests, *news, *protection, *queue, *details;
     const msgpack_object *roster /* `guests.all` */, *domains, *usage;
+    const msgpack_object *job_use; /* as job_use_sum() makes it */
+    const struct metrics_part *parts;
+    unsigned n_parts;
 };
 
 /* Counts migrations. A host tells each again and again, so their numbers say which are new. */

@@ -1,38 +1,90 @@
-/* Asks the peer, and keeps the answers as texts that any number of requests can have. */
+/* Asks the peer, and keeps the latest answer to each question for any number of requests. */
 #include "peer/web/snapshot.h"
 
+#include <math.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/file.h"
 #include "peer/client/cli/command.h"
+#include "peer/web/job_use.h"
 #include "peer/web/metrics.h"
 
-#define DAY       86400 /* seconds */
-#define WHOLE_DAY 60    /* every so many seconds the whole day is asked for */
-#define LATELY    180   /* otherwise only what happened in so many seconds */
-#define PATIENCE  45    /* seconds for which a request waits */
-#define GIVE_UP   20    /* seconds after which a peer that doesn't answer is given up */
-/* The same for `status`, which asks no other host. Prometheus waits for 10 s by default. */
-#define GIVE_UP_STATUS 8
+/* All of these are seconds. */
+#define DAY      86400
+#define SELDOM   60  /* between two questions about the whole day */
+#define CATCH_UP 5   /* the same if the answer lacks a host */
+#define LATELY   180 /* the other questions about the past are for so long */
+#define GIVE_UP  20  /* on a question to which the peer doesn't answer */
+/* The same for a question that asks no other host. Prometheus waits for 10 s by default. */
+#define GIVE_UP_LOCAL 8
+#define PATIENCE      45  /* of a request with such questions */
+#define PROMPT        1   /* a request waits so long for other hosts, unless they were slower */
+#define PROMPT_FIRST  3   /* the same if there is no former answer to show instead */
+#define LATE_ASKED    4   /* an answer is late so long after its question, */
+#define LATE_DUE      10  /* or after that was due */
+#define FORGET        300 /* an older answer isn't shown, as in Prometheus */
 
-struct text {
-    char *p; /* NULL: there was no memory for it */
-    size_t len;
+enum subject {
+    STATUS,
+    MEMBERS,
+    ABSENT,
+    ENVIRONMENTS,
+    DOMAINS,
+    GUESTS, /* from here on, other hosts are asked */
+    ROSTER,
+    NEWS,
+    PROTECTION,
+    QUEUE,
+    PAST, /* from here on, they are asked SELDOM */
+    DETAILS,
+    USAGE,
+    SUBJECTS
+};
+
+static const struct {
+    const char *name, *method;
+} subjects[SUBJECTS] = {[STATUS] = {"status", "status"},
+                        [MEMBERS] = {"members", "members"},
+                        [ABSENT] = {"absent", "absent"},
+                        [ENVIRONMENTS] = {"environments", "env.list"},
+                        [DOMAINS] = {"domains", "domains"},
+                        [GUESTS] = {"guests", "domain.guests"},
+                        [ROSTER] = {"roster", "guests.all"},
+                        [NEWS] = {"news", "domain.news"},
+                        [PROTECTION] = {"protection", "protection"},
+                        [QUEUE] = {"queue", "queue"},
+                        [PAST] = {"past", "domain.news"},
+                        [DETAILS] = {"details", "domain.details"},
+                        [USAGE] = {"usage", "usage"}};
+
+struct answer {
+    struct cli_client client; /* owns the memory of `result` */
+    msgpack_object result;
+    double asked_at;
+};
+
+/* Times are those of CLOCK_MONOTONIC. */
+struct question {
+    struct snapshot *snapshot;
+    enum subject subject;
+    bool is_open;
+    bool was_slow; /* the last time, it took longer than PROMPT */
+    double asked_at, due_at;
+    char failure[300];     /* why the last time has brought no answer; "": it has brought one */
+    bool lacks_peer;       /* that was no refusal: the peer itself doesn't answer */
+    struct answer *answer; /* the latest; NULL: there is none */
 };
 
 struct snapshot {
     const char *socket;
-    struct metrics_counts counts;
-    double day_at;                   /* when the whole day was asked for; 0: never */
-    msgpack_unpacked details, usage; /* the answers of that time, for the metrics */
-
     pthread_mutex_t lock; /* for what follows */
-    pthread_cond_t wanted, made;
-    bool asked; /* somebody waits for a new one */
-    double at;  /* when the questions of this snapshot began, or failed; 0: there is none */
-    struct text part[SNAPSHOT_PARTS];
+    pthread_cond_t opened, closed;
+    struct question question[SUBJECTS];
+    struct metrics_counts counts;
+    struct job_use job_use;
 };
 
 static double seconds(clockid_t clock)
@@ -42,35 +94,24 @@ static double seconds(clockid_t clock)
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-/* ---- asking ---- */
+static bool is_local(enum subject subject)
+{
+    return subject < GUESTS;
+}
 
-enum question {
-    STATUS,
-    MEMBERS,
-    ABSENT,
-    ENVIRONMENTS,
-    GUESTS,
-    ROSTER,
-    NEWS,
-    PROTECTION,
-    QUEUE,
-    DOMAINS,
-    DETAILS, /* from here on, they aren't asked each time */
-    USAGE,
-    QUESTIONS
-};
-static const char *const methods[QUESTIONS] = {
-    "status",      "members",    "absent", "env.list", "domain.guests",  "guests.all",
-    "domain.news", "protection", "queue",  "domains",  "domain.details", "usage"};
+static double interval_of(enum subject subject)
+{
+    return subject < PAST ? SNAPSHOT_FRESH : SELDOM;
+}
 
-struct round {
-    struct cli_client client[QUESTIONS]; /* each keeps its answer */
-    msgpack_object answer[QUESTIONS];
-    bool has[QUESTIONS];
-    bool whole_day;
-    double day_at;   /* by this the page sees that there is a new day's part */
-    const char *why; /* why the peer doesn't answer; NULL: it does */
-};
+static const msgpack_object *result(const struct snapshot *s, enum subject subject)
+{
+    const struct answer *a = s->question[subject].answer;
+
+    return a ? &a->result : NULL;
+}
+
+/* ---- each question's thread ---- */
 
 static const char *reason(const struct cli_client *c)
 {
@@ -81,52 +122,227 @@ static const char *reason(const struct cli_client *c)
                        : "Violin doesn't run on this host: start it with `systemctl start violin`";
 }
 
-/* Each question that goes to other hosts waits seconds for a silent one, so all are sent before the
- * first answer is read. */
-static void ask_all(struct snapshot *s, struct round *r)
+static void free_answer(struct answer *a)
 {
-    double now = seconds(CLOCK_MONOTONIC);
+    if (a)
+        cli_disconnect(&a->client);
+    free(a);
+}
+
+/* Returns 0, CLI_FAILED if the peer refuses, or another exit status if it doesn't answer. */
+static int ask(const char *socket, enum subject subject, struct answer *a)
+{
+    struct cli_client *c = &a->client;
     time_t wall = time(NULL);
     char today[16];
 
     strftime(today, sizeof today, "%F", gmtime_r(&wall, &(struct tm){0}));
-    r->whole_day = s->day_at == 0 || now - s->day_at > WHOLE_DAY;
-    const struct cli_param *params[QUESTIONS] = {
-        [GUESTS] = CLI_PARAMS(P_NUMBER("unmanaged", 1)),
-        [USAGE] = CLI_PARAM("since", today),
-        [NEWS] = CLI_PARAMS(P_NUMBER("since_s", r->whole_day ? DAY : LATELY))};
-    unsigned n = r->whole_day ? QUESTIONS : DETAILS;
+    const struct cli_param *params[SUBJECTS] = {[GUESTS] = CLI_PARAMS(P_NUMBER("unmanaged", 1)),
+                                                [NEWS] = CLI_PARAMS(P_NUMBER("since_s", LATELY)),
+                                                [PAST] = CLI_PARAMS(P_NUMBER("since_s", DAY)),
+                                                [USAGE] = CLI_PARAM("since", today)};
 
-    for (unsigned i = 0; i < n && !r->why; i++) {
-        struct cli_client *c = &r->client[i];
-        cli_client_init(c, s->socket);
-        c->silent = true;
-        c->patience_s = i == STATUS ? GIVE_UP_STATUS : GIVE_UP;
-        if (cli_send(c, methods[i], params[i]))
-            r->why = reason(c);
-    }
-    for (unsigned i = 0; i < n && !r->why; i++) {
-        int err = cli_receive(&r->client[i], &r->answer[i]);
-        r->has[i] = !err;
-        if (err && err != CLI_FAILED) /* a busy peer refuses some questions, and answers others */
-            r->why = reason(&r->client[i]);
-    }
-
-    if (r->why) {
-        s->day_at = 0;
-        return;
-    }
-    if (r->whole_day && r->has[NEWS])
-        s->day_at = now;
-    r->day_at = s->day_at;
+    cli_client_init(c, socket);
+    c->silent = true;
+    c->patience_s = is_local(subject) ? GIVE_UP_LOCAL : GIVE_UP;
+    int err = cli_send(c, subjects[subject].method, params[subject]);
+    if (!err)
+        err = cli_receive(c, &a->result);
+    file_close_once(&c->fd);
+    return err;
 }
 
-static const msgpack_object *result(const struct round *r, enum question q)
+static uint32_t hosts_in(const msgpack_object *r)
 {
-    return r->has[q] && !r->why ? &r->answer[q] : NULL;
+    return cli_length(cli_get(r, "hosts"));
+}
+
+static void take_news(struct snapshot *s, const msgpack_object *news, double now)
+{
+    const msgpack_object *past = result(s, PAST), *latest = result(s, NEWS);
+
+    /* Migrations are counted in their order, so the latest ones wait for those of the day. */
+    if (past && now - s->question[PAST].answer->asked_at < LATELY) {
+        metrics_count(&s->counts, past);
+        metrics_count(&s->counts, latest);
+    }
+    job_use_add(&s->job_use, news, seconds(CLOCK_REALTIME));
+
+    for (struct question *q = &s->question[PAST]; q <= &s->question[DETAILS]; q++)
+        if (hosts_in(latest) > hosts_in(result(s, q->subject))) /* a host has come back */
+            q->due_at = fmin(q->due_at, q->asked_at + CATCH_UP);
+}
+
+/* Takes `a` over, which is NULL if there was no memory for it. */
+static void close_question(struct question *q, struct answer *a, int err)
+{
+    double now = seconds(CLOCK_MONOTONIC);
+
+    q->is_open = false;
+    q->was_slow = now - q->asked_at > PROMPT;
+    q->lacks_peer = err && err != CLI_FAILED;
+    if (err) {
+        const char *why = !a              ? "out of memory"
+                          : q->lacks_peer ? reason(&a->client)
+                                          : a->client.error;
+
+        snprintf(q->failure, sizeof q->failure, "%.*s", (int)sizeof q->failure - 1, why);
+        q->due_at = now + SNAPSHOT_FRESH;
+        free_answer(a);
+        return;
+    }
+
+    free_answer(q->answer);
+    q->answer = a;
+    a->asked_at = q->asked_at;
+    q->due_at = q->asked_at + interval_of(q->subject);
+    q->failure[0] = '\0';
+    if (q->subject == NEWS || q->subject == PAST)
+        take_news(q->snapshot, &a->result, now);
+}
+
+static void *run(void *question)
+{
+    struct question *q = question;
+    struct snapshot *s = q->snapshot;
+
+    pthread_mutex_lock(&s->lock);
+    for (;;) {
+        while (!q->is_open)
+            pthread_cond_wait(&s->opened, &s->lock);
+        pthread_mutex_unlock(&s->lock);
+
+        struct answer *a = malloc(sizeof *a);
+        int err = a ? ask(s->socket, q->subject, a) : CLI_FAILED;
+
+        pthread_mutex_lock(&s->lock);
+        close_question(q, a, err);
+        pthread_cond_broadcast(&s->closed);
+    }
+    return NULL;
+}
+
+struct snapshot *snapshot_new(const char *socket)
+{
+    struct snapshot *s = calloc(1, sizeof *s);
+    pthread_condattr_t monotonic;
+    pthread_t thread;
+    if (!s)
+        return NULL;
+
+    s->socket = socket;
+    pthread_mutex_init(&s->lock, NULL);
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&s->opened, &monotonic);
+    pthread_cond_init(&s->closed, &monotonic);
+    for (unsigned i = 0; i < SUBJECTS; i++) {
+        s->question[i] = (struct question){.snapshot = s, .subject = i};
+        if (pthread_create(&thread, NULL, run, &s->question[i]))
+            return NULL; /* the threads that have begun keep `s` until the process ends */
+    }
+    return s;
+}
+
+/* ---- a request's wait ---- */
+
+/* A peer that is back is asked for everything, since it may have restarted. */
+static void open_due_questions(struct snapshot *s, double now)
+{
+    const struct question *status = &s->question[STATUS];
+    bool retries_peer = status->lacks_peer && !status->is_open && now >= status->due_at;
+
+    for (struct question *q = s->question; q < s->question + SUBJECTS; q++) {
+        if (q->answer && (retries_peer || now - q->answer->asked_at > FORGET)) {
+            free_answer(q->answer);
+            q->answer = NULL;
+        }
+        if (retries_peer)
+            q->failure[0] = '\0';
+        if (q->is_open || (now < q->due_at && !retries_peer))
+            continue;
+
+        q->is_open = true;
+        q->asked_at = now;
+        pthread_cond_broadcast(&s->opened);
+    }
+}
+
+/* Returns until when a request that came at `came` waits for this question; 0: it doesn't. */
+static double awaited_until(const struct question *q, double came)
+{
+    if (!q->is_open || q->asked_at > came)
+        return 0;
+    if (is_local(q->subject))
+        return came + PATIENCE;
+    if (!q->answer && !q->failure[0])
+        return q->asked_at + PROMPT_FIRST;
+    return q->was_slow ? 0 : q->asked_at + PROMPT;
+}
+
+static void await_answers(struct snapshot *s, double came)
+{
+    for (const struct question *q = s->question; q < s->question + SUBJECTS; q++) {
+        double until, whole;
+
+        while ((until = awaited_until(q, came)) > seconds(CLOCK_MONOTONIC)) {
+            long nanoseconds = (long)(1e9 * modf(until, &whole));
+
+            pthread_cond_timedwait(&s->closed, &s->lock,
+                                   &(struct timespec){(time_t)whole, nanoseconds});
+        }
+        if (s->question[STATUS].lacks_peer)
+            return;
+    }
 }
 
 /* ---- writing ---- */
+
+/* The methods have different fields to say that hosts or domains are left out. */
+static bool is_complete(const msgpack_object *r)
+{
+    bool denies_it = cli_get(r, "complete") && !cli_is_true(r, "complete");
+
+    return r && !denies_it && !cli_is_true(r, "incomplete") && !cli_length(cli_get(r, "silent")) &&
+           !cli_length(cli_get(r, "missing")) && cli_get_number(r, "unasked", 0) < 1;
+}
+
+static struct metrics_part describe(const struct question *q, double now)
+{
+    const struct answer *a = q->answer;
+    bool is_old = !a || now - a->asked_at > interval_of(q->subject) + LATE_DUE;
+    bool is_stuck = q->is_open && now - q->asked_at > LATE_ASKED;
+
+    return (struct metrics_part){.name = subjects[q->subject].name,
+                                 .has_answer = a != NULL,
+                                 .age_s = a ? now - a->asked_at : 0,
+                                 .is_late = is_old || is_stuck || q->failure[0],
+                                 .is_complete = a && is_complete(&a->result)};
+}
+
+static void write_text(FILE *out, const char *key, const char *text)
+{
+    const msgpack_object v = {MSGPACK_OBJECT_STR, {.str = {(uint32_t)strlen(text), text}}};
+
+    fprintf(out, ",\"%s\":", key);
+    cli_json_write(out, &v);
+}
+
+static void write_ages(FILE *out, const struct snapshot *s, double now)
+{
+    for (unsigned i = 0; i < SUBJECTS; i++) {
+        const struct metrics_part p = describe(&s->question[i], now);
+
+        fprintf(out, "%s\"%s\":{\"late\":%s,\"complete\":%s", i ? "," : ",\"parts\":{", p.name,
+                p.is_late ? "true" : "false", p.is_complete ? "true" : "false");
+        if (p.has_answer)
+            fprintf(out, ",\"age_s\":%.3f", p.age_s);
+        if (s->question[i].failure[0])
+            write_text(out, "failure", s->question[i].failure);
+        fputc('}', out);
+    }
+    fputc('}', out);
+}
 
 /* An array of maps, or one map, with only these fields. keys ends with NULL. */
 static void write_only(FILE *out, const msgpack_object *v, const char *const *keys)
@@ -154,12 +370,7 @@ static void write_only(FILE *out, const msgpack_object *v, const char *const *ke
     fputc('}', out);
 }
 
-static bool belongs(enum question q, enum snapshot_part part)
-{
-    return q == NEWS || (q == DETAILS) == (part == SNAPSHOT_DAY);
-}
-
-static void write_json(FILE *out, const struct round *r, enum snapshot_part part)
+static void write_result(FILE *out, const struct snapshot *s, enum subject subject)
 {
     static const char *const of_status[] = {"host",      "domain",       "version",  "mode",
                                             "placement", "paused_for_s", "draining", "hypervisor",
@@ -183,151 +394,119 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
                                              "placement",
                                              NULL};
     static const char *const of_envs[] = {"id", "name", "home", "shares", "removed", NULL};
-    static const char *const *const only[QUESTIONS] = {
+    static const char *const *const only[SUBJECTS] = {
         [STATUS] = of_status, [MEMBERS] = of_members, [ENVIRONMENTS] = of_envs};
-    static const char *const names[QUESTIONS] = {
-        "status", "members", "absent",     "environments", "guests",
-        "roster", "news",    "protection", "queue",        [DETAILS] = "details"};
-    fprintf(out, "{\"at\":%.3f,\"day\":%.3f", seconds(CLOCK_REALTIME), r->day_at);
-    if (r->why)
-        fprintf(out, ",\"error\":\"%s\"", r->why);
-    for (unsigned i = 0; i < QUESTIONS; i++) {
-        const msgpack_object *v = result(r, i);
-        if (!v || !names[i] || !belongs(i, part))
-            continue;
-        fprintf(out, ",\"%s\":", names[i]);
-        if (only[i])
-            write_only(out, v, only[i]);
-        else
-            cli_json_write(out, v);
+    const msgpack_object *v = result(s, subject);
+    if (!v || subject == DOMAINS) /* only the metrics have those */
+        return;
+
+    fprintf(out, ",\"%s\":", subjects[subject].name);
+    if (only[subject])
+        write_only(out, v, only[subject]);
+    else
+        cli_json_write(out, v);
+}
+
+static void write_if_any(FILE *out, const char *key, const msgpack_unpacked *v)
+{
+    if (!v->zone)
+        return;
+
+    fprintf(out, ",\"%s\":", key);
+    cli_json_write(out, &v->data);
+}
+
+/* The hosts' own spans of jobs are left out, since `job_use` has them all. */
+static void write_day(FILE *out, struct snapshot *s)
+{
+    static const char *const of_hosts[] = {"id", "host", "past", "takeovers", "jobs_since", NULL};
+    const msgpack_object *hosts = cli_get(result(s, PAST), "hosts");
+    msgpack_unpacked spans = {0};
+
+    if (hosts) {
+        fputs(",\"past\":", out);
+        write_only(out, hosts, of_hosts);
+    }
+    write_result(out, s, DETAILS);
+    job_use_list(&s->job_use, &spans);
+    write_if_any(out, "job_spans", &spans);
+    msgpack_unpacked_destroy(&spans);
+}
+
+static double asked_at(const struct snapshot *s, enum subject subject)
+{
+    return s->question[subject].answer ? s->question[subject].answer->asked_at : 0;
+}
+
+/* By a new `day`, the page sees that SNAPSHOT_DAY has changed. */
+static void write_json(FILE *out, struct snapshot *s, enum snapshot_part part, double now)
+{
+    fprintf(out, "{\"at\":%.3f,\"day\":\"%.3f %.3f\"", seconds(CLOCK_REALTIME), asked_at(s, PAST),
+            asked_at(s, DETAILS));
+    if (s->question[STATUS].lacks_peer) {
+        write_text(out, "error", s->question[STATUS].failure);
+        fputc('}', out);
+        return;
+    }
+
+    write_ages(out, s, now);
+    if (part == SNAPSHOT_DAY) {
+        write_day(out, s);
+    } else {
+        for (unsigned i = 0; i < PAST; i++)
+            write_result(out, s, i);
+        write_if_any(out, "job_use", &s->job_use.sums);
     }
     fputc('}', out);
 }
 
-static struct text write_part(const struct snapshot *s, const struct round *r,
-                              enum snapshot_part part)
+static bool write_metrics(FILE *out, const struct snapshot *s, double now)
 {
-    const struct metrics_of m = {result(r, STATUS),
-                                 result(r, MEMBERS),
-                                 result(r, GUESTS),
-                                 result(r, NEWS),
-                                 result(r, PROTECTION),
-                                 result(r, QUEUE),
-                                 s->details.zone ? &s->details.data : NULL,
-                                 result(r, ROSTER),
-                                 result(r, DOMAINS),
-                                 s->usage.zone ? &s->usage.data : NULL};
-    struct text t = {.p = NULL};
-    FILE *out = open_memstream(&t.p, &t.len);
-    bool good = out != NULL;
-    if (good && part == SNAPSHOT_METRICS)
-        good = metrics_write(out, &m, &s->counts);
-    else if (good)
-        write_json(out, r, part);
-    if (out && (fclose(out) || !good)) {
-        free(t.p);
-        t.p = NULL;
-    }
-    return t;
-}
+    struct metrics_part parts[SUBJECTS];
+    const struct metrics_of m = {.status = result(s, STATUS),
+                                 .members = result(s, MEMBERS),
+                                 .guests = result(s, GUESTS),
+                                 .news = result(s, NEWS),
+                                 .protection = result(s, PROTECTION),
+                                 .queue = result(s, QUEUE),
+                                 .details = result(s, DETAILS),
+                                 .roster = result(s, ROSTER),
+                                 .domains = result(s, DOMAINS),
+                                 .usage = result(s, USAGE),
+                                 .job_use = s->job_use.sums.zone ? &s->job_use.sums.data : NULL,
+                                 .parts = parts,
+                                 .n_parts = SUBJECTS};
 
-/* Unpacking makes a copy only if the zone owns the bytes, too. */
-static void keep(msgpack_unpacked *kept, const msgpack_object *answer)
-{
-    msgpack_sbuffer bytes;
-    msgpack_packer packer;
+    if (s->question[STATUS].lacks_peer)
+        return metrics_write(out, &(struct metrics_of){0}, &s->counts);
 
-    msgpack_sbuffer_init(&bytes);
-    msgpack_packer_init(&packer, &bytes, msgpack_sbuffer_write);
-    if (answer && !msgpack_pack_object(&packer, *answer) &&
-        msgpack_unpack_next(kept, bytes.data, bytes.size, NULL) == MSGPACK_UNPACK_SUCCESS &&
-        kept->zone && msgpack_zone_push_finalizer(kept->zone, free, bytes.data))
-        return;
-
-    msgpack_unpacked_destroy(kept);
-    msgpack_sbuffer_destroy(&bytes);
-}
-
-static void make(struct snapshot *s)
-{
-    struct text part[SNAPSHOT_PARTS];
-    struct round r = {.why = NULL};
-    double at = seconds(CLOCK_MONOTONIC);
-    bool day;
-    ask_all(s, &r);
-    day = r.whole_day || r.why; /* it isn't asked for each time */
-    if (day) {
-        keep(&s->details, result(&r, DETAILS));
-        keep(&s->usage, result(&r, USAGE));
-    }
-    if (result(&r, NEWS))
-        metrics_count(&s->counts, result(&r, NEWS));
-    for (unsigned i = 0; i < SNAPSHOT_PARTS; i++)
-        if (i != SNAPSHOT_DAY || day)
-            part[i] = write_part(s, &r, i);
-    for (unsigned i = 0; i < QUESTIONS; i++)
-        if (r.client[i].path) /* it was asked */
-            cli_disconnect(&r.client[i]);
-    pthread_mutex_lock(&s->lock);
-    for (unsigned i = 0; i < SNAPSHOT_PARTS; i++)
-        if (i != SNAPSHOT_DAY || day) {
-            free(s->part[i].p);
-            s->part[i] = part[i];
-        }
-    s->at = r.why ? seconds(CLOCK_MONOTONIC) : at;
-    pthread_cond_broadcast(&s->made);
-    pthread_mutex_unlock(&s->lock);
-}
-
-static void *run(void *arg)
-{
-    struct snapshot *s = arg;
-    for (;;) {
-        pthread_mutex_lock(&s->lock);
-        while (!s->asked)
-            pthread_cond_wait(&s->wanted, &s->lock);
-        s->asked = false;
-        pthread_mutex_unlock(&s->lock);
-        make(s);
-    }
-    return NULL;
-}
-
-struct snapshot *snapshot_new(const char *socket)
-{
-    struct snapshot *s = calloc(1, sizeof *s);
-    pthread_condattr_t monotonic;
-    pthread_t thread;
-    if (!s)
-        return NULL;
-    s->socket = socket;
-    pthread_mutex_init(&s->lock, NULL);
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&s->wanted, &monotonic);
-    pthread_cond_init(&s->made, &monotonic);
-    if (!pthread_create(&thread, NULL, run, s))
-        return s;
-    free(s);
-    return NULL;
+    for (unsigned i = 0; i < SUBJECTS; i++)
+        parts[i] = describe(&s->question[i], now);
+    return metrics_write(out, &m, &s->counts);
 }
 
 char *snapshot_get(struct snapshot *s, enum snapshot_part part, size_t *len)
 {
-    double now = seconds(CLOCK_MONOTONIC);
-    struct timespec until = {.tv_sec = (time_t)now + PATIENCE};
-    char *copy = NULL;
-    int err = 0;
+    char *text = NULL;
+    FILE *out = open_memstream(&text, len);
+    if (!out)
+        return NULL;
+
     pthread_mutex_lock(&s->lock);
-    while (!err && (s->at == 0 || now - s->at > SNAPSHOT_FRESH)) {
-        s->asked = true;
-        pthread_cond_signal(&s->wanted);
-        err = pthread_cond_timedwait(&s->made, &s->lock, &until);
-    }
-    if (!err && s->part[part].p && (copy = malloc(s->part[part].len + 1))) {
-        *len = s->part[part].len;
-        memcpy(copy, s->part[part].p, *len);
-    }
+    double came = seconds(CLOCK_MONOTONIC);
+    open_due_questions(s, came);
+    await_answers(s, came);
+
+    double now = seconds(CLOCK_MONOTONIC);
+    bool is_good = now - came < PATIENCE;
+    if (is_good && part == SNAPSHOT_METRICS)
+        is_good = write_metrics(out, s, now);
+    else if (is_good)
+        write_json(out, s, part, now);
     pthread_mutex_unlock(&s->lock);
-    return copy;
+
+    if (!fclose(out) && is_good)
+        return text;
+    free(text);
+    return NULL;
 }

@@ -1,5 +1,6 @@
 /* What the peer knows, asked at most every SNAPSHOT_FRESH seconds however many browsers wait for
- * it, and not at all while nobody does. A thread of its own asks. */
+ * it, and not at all while nobody does. Each question has a thread and an age of its own, so one
+ * that waits for a silent host holds up no other. */
 #ifndef PEER_WEB_SNAPSHOT_H
 #define PEER_WEB_SNAPSHOT_H
 
@@ -8,7 +9,7 @@
 #define SNAPSHOT_FRESH 2 /* seconds */
 
 enum snapshot_part {
-    SNAPSHOT_NOW,     /* JSON: the present, and the migrations of the last minutes */
+    SNAPSHOT_NOW,     /* JSON: the present, and the migrations and jobs of the last minutes */
     SNAPSHOT_DAY,     /* JSON: the past day and the guests' details, up to a minute old */
     SNAPSHOT_METRICS, /* Prometheus' text format */
     SNAPSHOT_PARTS
@@ -17,8 +18,9 @@ enum snapshot_part {
 struct snapshot;
 /* socket: path of the peer's control socket, which must stay. NULL: no memory, or no thread. */
 struct snapshot *snapshot_new(const char *socket);
-/* Waits until there is a fresh one, and copies a part of it, which the caller frees. NULL: there is
- * no memory, or the peer takes too long. */
+/* Renews the answers that are due, and waits for those that usually come at once. Returns a text
+ * with the latest ones, which the caller frees. NULL: there is no memory, or the peer takes too
+ * long. */
 char *snapshot_get(struct snapshot *s, enum snapshot_part part, size_t *len);
 
 #endif

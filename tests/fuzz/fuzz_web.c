@@ -8,6 +8,7 @@
 #include "peer/base/wire.h"
 #include "peer/client/cli/print.h"
 #include "peer/web/access.h"
+#include "peer/web/job_use.h"
 #include "peer/web/metrics.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -39,11 +40,17 @@ static void answers(const char *bytes, size_t len)
         abort();
     msgpack_unpacked_init(&u);
     if (msgpack_unpack_next(&u, bytes, used, &off) == MSGPACK_UNPACK_SUCCESS) {
-        m = (struct metrics_of){&u.data, &u.data, &u.data, &u.data, &u.data,
-                                &u.data, &u.data, &u.data, &u.data, &u.data};
+        struct job_use use = {0};
+
+        job_use_add(&use, &u.data, 100);
+        job_use_add(&use, &u.data, 200);
+        m = (struct metrics_of){&u.data,        &u.data, &u.data, &u.data, &u.data,
+                                &u.data,        &u.data, &u.data, &u.data, &u.data,
+                                &use.sums.data, NULL,    0};
         cli_json_write(out, &u.data);
         metrics_count(counts, &u.data);
         (void)metrics_write(out, &m, counts);
+        job_use_dispose(&use);
     }
     msgpack_unpacked_destroy(&u);
     fclose(out);

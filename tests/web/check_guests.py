@@ -81,7 +81,7 @@ def the_rows_are_those_of_the_command():
         browser.shows(row_of(name) + " .state", state)
     told = [[g["name"], g.get("environment", "–"), g["host"]] for g in h1.json("guests", "--all")["guests"]]
     assert [row[:3] for row in rows()] == told and len(told) == len(uuids), (rows(), told)
-    assert "2 off" in browser.text("#figures")
+    assert "2 off" in browser.text("#figures") and "1 guest, 2 more off" in browser.text(".host:nth-child(2)")
     browser.shows("#issues", "host2: db has crashed")
     browser.shows(row_of("db"), "has crashed")
     browser.shows(row_of("stray"), "its bridge xenbr9 is")
@@ -96,11 +96,27 @@ def the_rows_are_those_of_the_command():
 
 @test
 def a_new_name_is_shown():
-    """without a reload"""
+    """without a reload, and the guest keeps its migrations and its uptime"""
+    h2.order("guest", "start", "mail")
     open_page()
     h1.sim("rename cart basket")
     browser.shows(row_of("cart"), "basket")
     h1.sim("rename basket cart")
+
+    h2.order("migrate", "mail", "host10")
+    h10.order("guest", "rename", "mail", "post")
+    browser.shows(row_of("mail"), "post")
+    browser.click(row_of("mail") + " button")
+    browser.shows("#guest-past", "mail from host2 to host10")
+    browser.shows("#facts", "when it migrated to host10")
+    browser.press("escape")
+    h10.order("guest", "rename", "post", "mail")
+    h10.order("migrate", "mail", "host2")
+    h2.sim("crash mail")
+    browser.shows("#issues", "(and 1 more guest has)")
+    h2.order("guest", "start", "mail")
+    call(h2.socket, "guest.stop", {"guest": "mail"})
+    browser.shows(row_of("mail") + " .state", "off")
     lists(*uuids)
 
 
@@ -207,6 +223,7 @@ def a_host_that_is_back_is_well():
     assert "It is back" not in browser.text("#issues") and "All is well" not in browser.text("#issues")
     h10.start()
     browser.shows("#issues", "It is back.")
+    open_page()
     browser.shows("#issues", "host10 is back without 1 guest that ran there: scratch.")
     assert "All is well" not in browser.text("#issues") and "scratch" not in names()
     picture("back", whole=True)
@@ -231,7 +248,19 @@ def the_own_host_loses_guests():
     browser.shows("#live", "This is how it was at")
     h1.start()
     browser.shows("#issues", "host1 is back without")
+    open_page()
+    browser.shows("#issues", "host1 is back without")
     assert "anchor" in browser.text("#issues") and "anchor" not in names()
+
+
+@test
+def a_new_start_blames_nobody():
+    """a host that hasn't heard of the others yet doesn't call them absent"""
+    power_off(h1)
+    h1.link(False)
+    h1.start()
+    browser.shows("#issues", "host1 has just started, and has not heard of host2")
+    assert "absent" not in browser.text("main") and "revoke" not in browser.text("main")
 
 
 if __name__ == "__main__":

@@ -54,7 +54,7 @@ def attention_comes_first():
     levels = browser.run("return [...document.querySelectorAll('#issues li')].map((e) => e.className)")
     assert levels == sorted(levels, key=["bad", "warn", "info", "earlier"].index) and levels.count("bad") == 2, levels
     text = browser.run("return document.querySelector('main').innerText")
-    assert text.index("node07 can't be reached") < text.index("Migrating now") < text.index("node01") and "dom0_mem=2048M" in text, text[:1500]
+    assert text.index("node07 can't be reached") < text.index("Jobs") < text.index("Migrating now") < text.index("Hosts") and "dom0_mem=2048M" in text, text[:1500]
     assert browser.run("return document.title").startswith("(7) lab.example.org")
 
 
@@ -144,7 +144,7 @@ def details_of_a_guest():
         browser.picture(os.path.join(PICTURES, name + ".png"))
         assert browser.run("const d = document.getElementById('guest'); return d.open && d.scrollWidth <= d.clientWidth")
     facts = dict(browser.run("return [...document.querySelectorAll('#facts div')].map((e) => [...e.children].map((c) => c.textContent))"))
-    assert facts["Host"] == guest["host"] and facts["Addresses"].startswith("10.9.") and facts["Uptime"].startswith("19 h "), facts
+    assert facts["Host"] == guest["host"] and facts["Addresses"].startswith("10.9.") and facts["Uptime"].startswith(("19.4 h", "19.5 h")), facts
     assert facts["Memory in use"].endswith("iB") and facts["More"] == f"violin explain {guest['name']} on {guest['host']}", facts
     assert "failed over from node07" in text_of("#guest-past")
     guest["running"] = False
@@ -330,7 +330,7 @@ def metrics_are_described():
             return set(re.findall(r"\bviolin_[a-z_]+", f.read()))
 
     there = set(re.findall(r"^# TYPE (\w+)", get("metrics"), re.M))
-    assert named("doc", "monitoring.md") == there, named("doc", "monitoring.md") ^ there
+    assert named("reference", "metrics.md") == there, named("reference", "metrics.md") ^ there
     assert named("examples", "monitoring", "violin.rules.yml") <= there
     with open(os.path.join(ROOT, "deploy", "examples", "monitoring", "dashboard.json")) as f:
         queries = [t["expr"] for p in json.load(f)["panels"] for t in p["targets"]]

@@ -72,10 +72,19 @@ class Domain:
         wave = 1 + 0.15 * math.sin(time.time() / 7 + len(guests))
         return (sum(g["wants_pct"] for g in guests) * wave, 100 * host["cpu"], host["memory"] - sum(g["memory_mib"] for g in guests), host["memory"])
 
+    def spans(self, n):
+        """Of the host with this index. Short jobs park a long one, which was saved before."""
+        def span(job, state, begin, end, **more):
+            return {"name": ("old", "probe", "render", HOSTILE[0])[job], "id": "%032x" % job, "group": ("ada", "ben", "ada", HOSTILE[1])[job], "shares": 100 + 200 * (job % 2 == 0),
+                    "state": state, "vcpus": 4, "from": int(self.began) - 60 * begin, "to": int(self.began) - 60 * end if end else int(time.time()), "lasts": not end, **more}
+        both = [span(0, "running", 700, 300), span(2, "running", 55, 45), span(2, "saved", 45, 35), span(3, "running", 45, 35), span(2, "running", 35, 20),
+                span(2, "parked", 20, 12), span(1, "running", 20, 12), span(2, "running", 12, 0)]
+        return both + [span(1, "waiting", 26, 20), span(0, "running", 50, 30, domain="lent.example.org")] * (n == 0) if n < 2 else []
+
     # ---- methods ----
 
     def status(self):
-        return {"version": "0.3", "host": "node01", "domain": "lab.example.org", "mode": "auto", "placement": "balance", "uptime_s": time.time() - self.began,
+        return {"version": "0.3", "host": "node01", "domain": "lab.example.org", "mode": "auto", "placement": "balance", "uptime_s": time.time() - self.began + 90000,
                 "hypervisor": {"kind": "Xen", "version": "4.17.5", "state": "there", "cpus": 16}, "warnings": [], "suggestions": 0,
                 "members": {"alive": 18, "suspect": 1, "dead": 1}, "handovers": {"active": 1, "undecided": 0}}
 
@@ -148,6 +157,7 @@ class Domain:
                           "warnings": ["dom0 has all memory, so no guest can come: start Xen with dom0_mem=2048M"] * (n == 5) +
                                       [f"the guest {HOSTILE[0]} has the MAC address of another one"] * (n == 8) +
                                       ["node21 is absent, and guests of billing may be down with it: `systemctl start violin` there"],
+                          "jobs": [j for j in self.spans(n) if time.time() - j["to"] < since_s],
                           "takeovers": [t for t in self.takeovers if t["to"] == h["name"] and time.time() - t["at"] < since_s],
                           "past": [p for p in self.past if p["from"] == h["name"] and time.time() - p["at"] < since_s]})
         return {"hosts": found, "silent": ["node13"], "unasked": 0}

@@ -1,45 +1,62 @@
 #!/usr/bin/env python3
-"""Takes the README's picture, build/web/status-page.png: real peers in mode auto relieve an overloaded host."""
+"""Takes the README's picture, build/web/status-page.png: jobs take turns on real peers."""
 import contextlib
 import os
+import subprocess
+import time
 
 from common import PICTURES, Web
 from browser import Browser
 from lab import Lab, wait_for
+from mortal import running_on
 
-# The link is slow enough for the browser to see the migration.
-SETTINGS = {"mode": "auto", "settle-time": 0, "evaluation-period": 1, "migration-bandwidth": 12, "web-user": "daemon"}
-# For each host, its guests with their memory in MiB and their load in percent of a CPU.
-GUESTS = [{"shop-db": (6144, 140), "office-mail": (2048, 30), "physics-head": (1024, 20)},
-          {"physics-1": (4096, 100), "physics-2": (4096, 100), "shop-web": (512, 110)},
-          {"office-files": (3072, 25), "office-wiki": (1024, 10)},
-          {"physics-3": (4096, 180), "shop-search": (3072, 60), "office-git": (2048, 15)}]
+SETTINGS = {"mode": "auto", "settle-time": 0, "evaluation-period": 1, "web-user": "daemon"}
+TURN_S = 25  # so that a bar is long enough for its job's name
 
 
-def populate(lab: Lab) -> None:
+def submit(lab: Lab, name: str, nodes: int, run_time: str) -> subprocess.Popen:
+    host = lab.hosts[0]
+    words = f"env create {name} --guests {nodes} --vcpus 4 --memory 256 --kernel vmlinuz --run-time {run_time}"
+    return lab.spawn(host.ns, host.program, "-c", host.conf, *words.split(), stdout=subprocess.DEVNULL,
+                     stderr=subprocess.DEVNULL)
+
+
+def compute(lab: Lab, name: str, nodes: int, run_time: str) -> None:
+    assert submit(lab, name, nodes, run_time).wait(120) == 0
     for host in lab.hosts:
-        with open(os.path.join(host.dir, "sim", "host.conf"), "a") as f:
-            f.write("stream=512\n")
-    lab.form("lab.example.org")
-    bridges = {name: lab.hosts[0].json("env", "create", name)["bridge"] for name in ("office", "physics", "shop")}
+        for guest in (g for g in running_on(host) if g.startswith(name + "-")):
+            host.sim(f"load {guest} cpu=400")
 
-    for host, guests in zip(lab.hosts, GUESTS):
-        wait_for(f"{host.name} knows the environments", lambda: len(host.json("env", "list")) == len(bridges))
-        for name, (memory, cpu) in guests.items():
-            lab.guest(host, name, bridge=bridges[name.split("-")[0]], memory=memory, maxmem=2 * memory,
-                      used=memory // 2, vcpus=2, cpu=cpu)
+
+def take_turns(lab: Lab) -> None:
+    first = lab.hosts[0]
+    compute(lab, "climate", 2, "12h")
+    compute(lab, "genome", 1, "8h")
+    time.sleep(TURN_S)
+    compute(lab, "test-run", 1, "5m")
+    time.sleep(TURN_S)
+    first.order("env", "stop", "test-run")
+    submit(lab, "archive", 3, "48h")
+    time.sleep(TURN_S / 2)
+    compute(lab, "fft", 3, "10m")
+    time.sleep(TURN_S)
 
 
 def main() -> None:
-    with Lab(hosts=len(GUESTS), cpus=4, memory=16384, settings=SETTINGS) as lab:
-        populate(lab)
+    with Lab(hosts=3, cpus=4, memory=16384, settings=SETTINGS) as lab:
+        lab.form("lab.example.org")
+        for host in lab.hosts:
+            wait_for("loads are known", lambda: all("memory_free_mib" in m for m in host.json("members")))
+        with open(kernel := lab.dir + "/vmlinuz", "w") as f:
+            f.write("a kernel")
+        lab.hosts[0].violin("image", "add", kernel)
+
         with contextlib.closing(Web(lab.hosts[0].conf)) as web, contextlib.closing(Browser()) as browser:
-            browser.window(1280, 684)
+            browser.window(1280, 840)
             browser.devtools("Emulation.setScrollbarsHidden", hidden=True)
+            take_turns(lab)
             browser.open(web.url)
-            for name in "physics-1", "physics-2":
-                lab.hosts[1].sim(f"load {name} cpu=165")
-            browser.until(r"return /[3-8]\d\s%\sof/.test(document.getElementById('moving').innerText)", seconds=120)
+            browser.shows("#jobs", "fft is running")
             browser.picture(os.path.join(PICTURES, "status-page.png"))
 
 

@@ -1,7 +1,7 @@
 // What the reader has chosen. The page's address holds it, so that it outlasts a reload, and the browser's Back undoes a step.
 
-// guest: the key of the one whose details are open.
-const DEFAULTS = { filter: "", host: "", environment: "", sort: "name", order: "ascending", guest: "" };
+// guest: the key of the one whose details are open. period: of the jobs' past.
+const DEFAULTS = { filter: "", host: "", environment: "", sort: "name", order: "ascending", guest: "", period: "hour" };
 
 export const chosen = {};
 let changed = null;

@@ -62,6 +62,14 @@ export function keep(parent, items, key, create, update) {
   if (focused && focused !== document.activeElement) (focused.isConnected ? focused : parent.closest("section"))?.focus({ preventScroll: true });
 }
 
+const COLOURS = 8;
+const colours = new Map();  // environment → its colour's number, which it keeps while the page is open
+export function colour(environment) {
+  if (!colours.has(environment)) colours.set(environment, colours.size % COLOURS);
+  return `env${colours.get(environment)}`;
+}
+export const dot = (environment) => make(`i.dot.${colour(environment)}`);
+
 // ---- figures ----
 
 export const memory = (mib) => (mib >= 10485760 ? `${Math.round(mib / 1048576)} TiB` : mib >= 1024 ? `${(mib / 1024).toFixed(mib < 10240 ? 1 : 0)} GiB` : `${Math.round(mib)} MiB`);
@@ -72,9 +80,14 @@ export const time = (at) => clock.format(new Date(at * 1000));
 const calendar = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short", hourCycle: "h23" });
 export const date = (at) => calendar.format(new Date(at * 1000));
 
+const digits = (n) => new Intl.NumberFormat("en", { minimumFractionDigits: n, maximumFractionDigits: n, roundingMode: "halfEven" }).format;
+const whole = digits(0), tenths = digits(1);
+
+// A duration in the words of the command line.
 export function span(seconds) {
-  const minutes = Math.max(0, Math.floor(seconds / 60)), hours = Math.floor(minutes / 60);
-  return hours >= 48 ? `${Math.floor(hours / 24)} days` : hours ? `${hours} h ${minutes % 60} min` : `${minutes} min`;
+  if (seconds < 100) return `${whole(Math.max(seconds, 0))} s`;
+  if (seconds < 6000) return `${whole(seconds / 60)} min`;
+  return seconds < 48 * 3600 ? `${tenths(seconds / 3600)} h` : `${tenths(seconds / 86400)} d`;
 }
 
 // ---- a migration that is over, or a takeover ----

@@ -10,13 +10,16 @@ function obstaclesOf(g) {
   return g.several_obstacles ? `${g.why_not}; \`violin guests\` on ${g.host} shows more` : g.why_not;
 }
 
+const forWhom = (g) => (g.parkedFor ? ` for ${g.parkedFor}` : "");
+
 // [text, level]
 export function stateOf(g) {
   if (g.old) return [g.absent ? "its host is absent" : "its host doesn't answer", g.absent ? "warn" : "quiet"];
   if (g.state === "migrating") return ["migrates", "info"];
   if (isLeftToXl(g)) return ["off, only `xl create` starts it", "quiet"];
-  if (g.state === "off" && g.status?.reason === "saved") return ["saved", "quiet"];
+  if (g.status?.reason === "saved") return [g.state === "off" ? `saved${forWhom(g)}` : "is being saved", "info"];
   if (g.state !== "running") return g.status?.reason === "crashed" ? [`${g.state}, has crashed`, "warn"] : [g.state, "quiet"];
+  if (g.parked) return [`parked${forWhom(g)}`, "info"];
   if (g.short_of) return [`lacks ${g.short_of}`, "warn"];
   if (g.protection) return g.protection.holds ? [`runs, protected by ${g.protection.standbys.join(", ")}`, "quiet"] : ["runs, not protected", "warn"];
   if (g.movable === false) return [`runs, can't migrate: ${obstaclesOf(g)}`, "quiet"];
@@ -81,7 +84,8 @@ export function showGuest(model) {
     return;
   }
 
-  const past = model.past.filter((x) => x.guest === g.name && (!x.environment || x.environment === g.environment));
+  const hasItsName = (x) => x.guest === g.name && (!x.environment || x.environment === g.environment);
+  const past = model.past.filter((x) => (x.uuid ? x.uuid === g.uuid : hasItsName(x)));
   const facts = now ? factsOf(g, past, model.at) : [["State", `no host tells of it any more; it was on ${g.host}`], ["UUID", g.uuid]];
   put($("guest-name"), g.name);
   keep($("facts"), facts, (f) => f.join("\n"), (f) => make("div", make("dt", f[0]), make("dd", ...prose(f[1]))));
@@ -91,6 +95,7 @@ export function showGuest(model) {
 
 const close = () => undo({ guest: "" });
 
-$("close-guest").addEventListener("click", close);
-$("guest").addEventListener("click", (e) => e.target === $("guest") && close());  // beside it
+// The second click of a double one on a guest's name hits the dialog that the first has opened.
+$("close-guest").addEventListener("click", (e) => e.detail < 2 && close());
+$("guest").addEventListener("click", (e) => e.target === $("guest") && e.detail < 2 && close());  // beside it
 $("guest").addEventListener("cancel", close);  // Escape

@@ -1,8 +1,6 @@
 // Makes the list of guests: the rows of `violin guests --all`, with what their hosts have told of their load.
 
-let listed = [];    // the latest list
-let listedAt = 0;   // s, by the server's clock
-let awaited = [];   // guests that ran before their host was away, and haven't been seen since
+let listed = [];  // the latest list
 
 // Only `xl create` starts such a guest again.
 export const isLeftToXl = (g) => g.state === "off" && g.status?.reason === "left-to-xl";
@@ -24,14 +22,10 @@ function lastSeen(roster, rows) {
   return [...new Map(known.map((g) => [g.uuid, g])).values()].filter((g) => !told.has(g.uuid)).map(withoutFigures);
 }
 
-// A host forgets most guests of `xl` at a power cut. They are compared by name, since `xl` usually gives them a new UUID.
-function stillAwaited({ at, status, roster }, rows) {
-  const hasRestarted = status.uptime_s < at - listedAt;
-  const wasAway = (g) => isUnlisted(roster, g) || (hasRestarted && g.host === status.host);
+// A lost guest may have been started on another host.
+function lostOf({ news }, rows) {
   const there = new Set(rows.filter((g) => !isLeftToXl(g)).map((g) => g.name));
-  const ran = [...awaited, ...listed.filter((g) => g.state === "running" && wasAway(g)),
-    ...(roster?.absent_guests ?? []).filter((g) => g.last_state === "running")];
-  return [...new Map(ran.map((g) => [g.uuid, g])).values()].filter((g) => !there.has(g.name));
+  return (news?.hosts ?? []).flatMap((h) => (h.lost ?? []).filter((name) => !there.has(name)).map((name) => ({ name, host: h.host })));
 }
 
 // A guest keeps its key when it migrates. If several hosts have it, the others' keys name their host.
@@ -51,9 +45,7 @@ export function listGuests(answer, stalled) {
   const rows = withoutTwins(roster?.guests ?? [])
     .map((g) => (stalled.has(g.host) ? withoutFigures(g) : { ...load.get(`${g.uuid}@${g.host}`), ...g }));
 
-  awaited = stillAwaited(answer, rows);
   listed = [...rows, ...lastSeen(roster, rows)];
-  listedAt = answer.at;
   giveKeys(listed);
-  return { listed, lost: awaited.filter((g) => !isUnlisted(roster, g)) };
+  return { listed, lost: lostOf(answer, rows) };
 }

@@ -20,10 +20,11 @@ export function together(hosts) {
 }
 
 // What the picture says, for those who can't see it.
-export function peaks(steps) {
+// A step may begin before the hosts have started, so its end is named.
+export function peaks(steps, length, now) {
   const peak = (of) => {
     const s = steps.reduce((a, b) => (of(b) >= of(a) ? b : a));
-    return `${of(s)} % at ${time(s.at)}`;
+    return `${of(s)} % in the minutes before ${time(Math.min(s.at + length, now))}`;
   };
   return `Most memory in use: ${peak(CURVES.memory)}. Most CPU wanted: ${peak(CURVES.cpu)}.`;
 }
@@ -45,10 +46,10 @@ export function drawLoad(parent, steps, length, now) {
   parent.replaceChildren();
   if (!steps.length || width <= LEFT) return;
 
-  const span = spanSince(steps[0].at, now), most = 100 * Math.ceil(Math.max(1, ...steps.map(CURVES.cpu)) / 100);
+  const span = spanSince(Math.min(steps[0].at, now - 3 * length), now), most = 100 * Math.ceil(Math.max(1, ...steps.map(CURVES.cpu)) / 100);
   const x = (at) => LEFT + (width - LEFT) * Math.min(Math.max(1 - (now - at) / 3600 / span[0], 0), 1);
   const y = (share) => TOP + (HEIGHT - TOP - BOTTOM) * (1 - share / most);
-  const svg = shape(parent, "svg", { width, height: HEIGHT, role: "img", "aria-label": peaks(steps) });
+  const svg = shape(parent, "svg", { width, height: HEIGHT, role: "img", "aria-label": peaks(steps, length, now) });
   for (const share of [0, most / 2, most]) {
     shape(svg, "line", { x1: LEFT, x2: width, y1: y(share), y2: y(share), class: "lane" });
     shape(svg, "text", { x: LEFT - 6, y: y(share) + 4, class: "share" }, `${share} %`);

@@ -4,12 +4,34 @@ import { listGuests } from "/guests.js";
 const DAY = 86400;
 const SAME = 120;  // s: two hosts tell of one migration with so much between them, at most
 
+const HEARD_WITHIN = 30;  // s after a peer's start, in which it hears of all living hosts
+const STUCK_AFTER = 5;    // s: a job that has waited for less may still get its place
+
 const order = new Intl.Collator(undefined, { numeric: true }).compare;
 export const byName = (a, b) => order(a.name, b.name);
 
 export const names = (list, most = 4) =>
   list.slice(0, most).join(", ") + (list.length > most ? ` and ${list.length - most} more` : "");
 export const many = (n, one, more = one + "s") => `${n} ${n === 1 ? one : more}`;
+
+// ---- what jobs have done ----
+
+const recorded = new Map();  // key → a span of time in which a job had one state on one host
+let completeSince = new Map();  // id of a host that has told its day → from when on that lacks no span
+
+// Each answer tells the spans of its last minutes again, and some have grown.
+function rememberSpan(s) {
+  const key = [s.host_id, s.id, s.state, s.domain, s.from].join(" ");
+  if (!(recorded.get(key)?.to > s.to)) recorded.set(key, { ...s, key });
+}
+
+// The latest spans come first. Those of a silent host aren't known to last.
+function turnsOf({ at, news, job_use }) {
+  const told = new Set(news?.hosts.map((h) => h.id));
+  for (const [key, s] of recorded) if (at - s.to > DAY) recorded.delete(key);
+  const spans = [...recorded.values()].map((s) => (told.has(s.host_id) ? s : { ...s, lasts: false }));
+  return { completeSince, spans: spans.sort((a, b) => b.to - a.to), use: job_use ?? { jobs: [], groups: [] } };
+}
 
 // ---- migrations that are over, and takeovers ----
 
@@ -30,6 +52,7 @@ function worded(m) {
 
 export function remember(news) {
   for (const host of news?.hosts ?? []) {
+    for (const s of host.jobs ?? []) rememberSpan({ ...s, host: host.host, host_id: host.id });
     for (const m of host.past) past.set(`${host.id}/${m.seq}`, worded(m));
     for (const t of host.takeovers ?? [])
       past.set(`${host.id}/${t.seq}`, { ...t, kind: "takeover", why: `${t.from} had fallen silent, so the guest boots anew on ${t.to}` });
@@ -71,13 +94,18 @@ function migrating(news) {
 const days = new Map();  // host's id → its load of the past day, and its guests' details by UUID
 let step = 0;            // seconds over which each figure of the load is a mean
 
-export function rememberDay({ at, news, details }) {
-  remember(news);
+export function rememberDay({ at: now, parts, past: hosts = [], job_spans = [], details }) {
+  const at = now - parts.details.age_s;
+  completeSince = new Map(hosts.map((h) => [h.id, h.jobs_since ?? 0]));
+  job_spans.forEach(rememberSpan);
+  remember({ hosts });
   step = details?.step_s ?? step;
   for (const day of days.values()) day.guests.clear();  // a silent host's past load stays true, but its details don't
   for (const h of details?.hosts ?? [])
     days.set(h.id, { load: h.load, guests: new Map(h.guests.map((g) => [g.uuid, { ...g, started: g.uptime_s != null && at - g.uptime_s }])) });
 }
+
+const isStarting = (answer) => answer.status.uptime_s < HEARD_WITHIN;
 
 // A host that has left is soon no member any more. It stays on the page if it took part in an environment.
 function membersOf(answer) {
@@ -85,7 +113,7 @@ function membersOf(answer) {
   const there = new Set((answer.environments ?? []).filter((e) => !e.removed).map((e) => e.name));
   for (const a of answer.absent ?? []) {
     if (!there.has(a.environment)) continue;
-    if (!found.has(a.id)) found.set(a.id, { id: a.id, name: a.host, state: "left", environments: [] });
+    if (!found.has(a.id)) found.set(a.id, { id: a.id, name: a.host, state: isStarting(answer) ? "unheard" : "left", environments: [] });
     found.get(a.id).environments.push(a.environment);
   }
   return [...found.values()].filter((m) => m.state !== "left" || m.environments.length);
@@ -127,6 +155,7 @@ function hostsOf(answer, stalled) {
         mode: d?.mode ?? m.mode,
         draining: d?.draining ?? "no",
         news: news.get(m.id),
+        hasJob: news.get(m.id)?.jobs?.some((s) => s.lasts && s.state === "running" && !s.domain),
       };
     })
     .sort(byName);
@@ -134,11 +163,17 @@ function hostsOf(answer, stalled) {
 
 function guestsOf(answer, listed, hosts) {
   const named = new Map(hosts.map((h) => [h.name, h]));
-  const absent = new Set(answer.roster?.missing.filter((m) => m.why === "is absent").map((m) => m.host));
+  const isAbsent = (m) => m.why === "is absent" && named.get(m.host)?.state !== "unheard";
+  const absent = new Set(answer.roster?.missing.filter(isAbsent).map((m) => m.host));
+  const parked = new Set(answer.news?.hosts.flatMap((h) => h.parked ?? []));
+  const jobs = new Map(answer.queue?.jobs.map((j) => [j.name, j]));
   return listed
     .map((g) => ({
       ...g,
       absent: absent.has(g.host),
+      isOfJob: jobs.has(g.environment),
+      parked: parked.has(g.uuid) || (g.domain && jobs.get(g.environment)?.state === "parked"),
+      parkedFor: jobs.get(g.environment)?.parked_for,
       details: g.state === "off" ? null : days.get(named.get(g.host)?.id)?.guests.get(g.uuid),
     }))
     .sort(byName);
@@ -189,6 +224,8 @@ function lastSeenOn(place, guests) {
 }
 
 function ofHosts(hosts, guests, add) {
+  const unheard = hosts.filter((h) => h.state === "unheard").map((h) => h.name), self = hosts.find((h) => h.self);
+  if (unheard.length) add("info", self.name, `has just started, and has not heard of ${names(unheard)} yet.`);
   for (const h of hosts) {
     const accused = h.accuser && `${h.accuser} was the first to get no answer from it.`;
     const why = `\`violin members --why ${h.name}\``;
@@ -204,7 +241,7 @@ function ofHosts(hosts, guests, add) {
 
 function ofGuests(guests, add) {
   for (const what of ["Memory", "CPU"]) {
-    const short = guests.filter((g) => g.short_of?.toLowerCase().includes(what.toLowerCase()));
+    const short = guests.filter((g) => !g.parked && g.short_of?.toLowerCase().includes(what.toLowerCase()));
     if (short.length)
       add("info", what, `is short for ${many(short.length, "guest")}: ${names(short.map((g) => g.name))}.`,
         `\`violin explain ${short[0].name}\` on ${short[0].host}`);
@@ -262,8 +299,29 @@ function ofProtection(environments, add) {
   else for (const e of open) add("warn", e.name, `${e.summary}.`, `\`violin env protection ${e.name}\``);
 }
 
-// The parts of an answer that a busy peer may leave out.
-const PARTS = { roster: "guests", guests: "their load", news: "warnings and migrations", protection: "protection", environments: "environments", absent: "absent hosts" };
+// The parts of an answer of which a note says that they are late.
+const PARTS = { roster: "guests", guests: "their load", news: "warnings and migrations", protection: "protection", environments: "environments", absent: "absent hosts", past: "the past day", details: "the guests' details" };
+
+function ofJobs({ queue, parts }, add) {
+  const isStuck = (j) => (j.state === "waiting" || j.state === "parked") && !j.until_s && !j.parked_for && j.waited_s >= STUCK_AFTER;
+  const stuck = queue?.jobs.filter(isStuck) ?? [];
+  for (const why of new Set(stuck.map((j) => j.why))) {
+    const its = stuck.filter((j) => j.why === why).map((j) => j.name);
+    add("warn", names(its), `${its.length > 1 ? "wait" : "waits"} with no end in sight: ${why}.`, "`violin queue`");
+  }
+  if (queue?.complete === false && !parts.queue.late)
+    add("warn", queue.representative ?? "The representative", "is the new representative, and may not have heard of all jobs yet.", "`violin queue`");
+}
+
+// The age is left to the headings, since a note that changes is read out again.
+function ofLateParts({ parts, queue, status }, add) {
+  const late = Object.keys(PARTS).filter((part) => parts[part].late);
+  if (late.length)
+    add("warn", status.host, `has no recent answer about ${late.map((part) => PARTS[part]).join(", ")}, so that part of this page is old or missing.`,
+      null, late.map((part) => parts[part].failure).find(Boolean));
+  if (parts.queue.late)
+    add("warn", "The list of jobs", `is old or missing: ${parts.queue.failure ?? `${queue?.representative ?? "a host"} has not answered yet`}.`, "`violin queue`");
+}
 
 function attention(answer, hosts, guests, lost, moves, over) {
   const found = [];
@@ -271,6 +329,7 @@ function attention(answer, hosts, guests, lost, moves, over) {
   for (const m of moves)
     if (m.undecided) add("bad", m.guest, `is suspended between ${m.from} and ${m.to}, and waits for your decision.`, `\`violin handover list\` on ${m.from}`, m.why);
   ofHosts(hosts, guests, add);
+  ofJobs(answer, add);
   ofGuests(guests, add);
   ofLost(hosts, lost, add);
   ofDrains(hosts, guests, add);
@@ -283,18 +342,18 @@ function attention(answer, hosts, guests, lost, moves, over) {
     add("info", "Policy", `would make ${many(suggestions, "change")} on ${names(suggest.map((h) => h.name))}, but only observes.`, `\`violin todo\` on ${suggest[0].name}`);
   const silent = [...new Set([...(answer.guests?.silent ?? []), ...(answer.news?.silent ?? [])])].filter((n) => hosts.some((h) => h.name === n && h.alive));
   if (silent.length) add("info", names(silent), "did not tell everything: busy, just started, or not upgraded yet.");
-  const refused = Object.keys(PARTS).filter((part) => !answer[part]).map((part) => PARTS[part]);
-  if (refused.length) add("warn", answer.status.host, `did not tell of ${refused.join(", ")}, so this page is incomplete.`);
+  ofLateParts(answer, add);
   if (answer.guests?.unasked) add("info", "This page", `lacks the warnings and the guests' load of ${many(answer.guests.unasked, "further host")}: it asks 64 hosts.`);
   const rank = { bad: 0, warn: 1, info: 2, earlier: 3 };
   return found.sort((a, b) => rank[a.level] - rank[b.level]);
 }
 
 // Whose guests the list lacks, and why. all: that may be any host's.
-function unlistedOf({ roster }, stalled) {
+function unlistedOf({ roster }, hosts, stalled) {
+  const unheard = new Set(hosts.filter((h) => h.state === "unheard").map((h) => h.name));
   if (!roster) return [{ host: "the domain", why: "could not be asked", all: true }];
   const unasked = roster.unasked ? [{ host: many(roster.unasked, "further host"), why: "can't be asked", all: true }] : [];
-  return [...roster.missing, ...[...stalled].map((host) => ({ host, why: "gets no answer from its root process" })), ...unasked];
+  return [...roster.missing.map((m) => (unheard.has(m.host) ? { ...m, why: "has not been heard of yet" } : m)), ...[...stalled].map((host) => ({ host, why: "gets no answer from its root process" })), ...unasked];
 }
 
 // What the page shows, from one answer and the migrations that are remembered.
@@ -312,11 +371,13 @@ export function combine(answer) {
   return {
       at : answer.at,
       status : answer.status ?? {},
-      unlisted : unlistedOf(answer, stalled),
+      unlisted : unlistedOf(answer, hosts, stalled),
       hosts,
       guests,
       moves : moves.filter((m) => !m.undecided),
       environments : environmentsOf(answer, guests),
+      parts : answer.parts,
+      turns : turnsOf(answer),
       jobs : answer.queue?.jobs ?? [],
       protection : protectionOf(answer),
       past : over,

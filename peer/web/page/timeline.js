@@ -2,35 +2,31 @@
 // an arrow from one host's line to the other's.
 import { shape, time } from "/elements.js";
 
-const LINE = 22, APART = 7, TOP = 8, BOTTOM = 22, LINES_MOST = 30;
+const LINE = 22, TOP = 8, BOTTOM = 22, LINES_MOST = 30;
 
 // Hours that are shown, and minutes between two marks in a wide picture: as few as have all migrations.
-const SPANS = [[1, 10], [3, 30], [6, 60], [12, 120], [24, 180]];
+const SPANS = [[1 / 30, 1], [1 / 12, 1], [1 / 3, 5], [1, 10], [3, 30], [6, 60], [12, 120], [24, 180]];
 export const spanSince = (oldest, now) => SPANS.find(([hours]) => now - oldest < 3600 * hours) ?? SPANS.at(-1);
 
-export function drawTimes(svg, x, now, [hours, step], left, width, height) {
-  const every = width - left < 420 ? 2 * step : step;
-  const t = new Date(now * 1000);
-  t.setSeconds(0, 0);
-  for (let n = 0; n < 60 * hours; n++, t.setTime(t - 60000)) {
-    if ((60 * t.getHours() + t.getMinutes()) % every) continue;
-    const at = x(t / 1000);
+// The whole minutes that get a mark in a picture of this width.
+export function ticks(now, [hours, step], width) {
+  const every = width < 420 ? 2 * step : step, found = [], t = new Date(now * 1000);
+  for (t.setSeconds(0, 0); t / 1000 > now - 3600 * hours; t.setTime(t - 60000))
+    if ((60 * t.getHours() + t.getMinutes()) % every === 0) found.push(t / 1000);
+  return found;
+}
+
+export function drawTimes(svg, x, now, span, left, width, height) {
+  for (const t of ticks(now, span, width - left)) {
+    const at = x(t);
     if (at < left + 4) continue;
     shape(svg, "line", { x1: at, x2: at, y1: TOP, y2: height - BOTTOM, class: "hour" });
-    if (at < width - 16) shape(svg, "text", { x: at, y: height - 6, class: "hour-name" }, time(t / 1000));
+    if (at < width - 16) shape(svg, "text", { x: at, y: height - 6, class: "hour-name" }, time(t));
   }
 }
 
-// Where an arrow stands: at its time, or a little before it if another one would hide it.
-function place(taken, at, from, to) {
-  const low = Math.min(from, to) - 4, high = Math.max(from, to) + 4, least = at - 12 * APART;
-  for (const t of taken) if (t.low < high && t.high > low && at > t.at - APART) at = Math.max(least, t.at - APART);
-  taken.push({ at, low, high });
-  return at;
-}
-
-function drawMove(svg, m, taken, x, y, open) {
-  const from = y.get(m.from), to = y.get(m.to), tip = to + (to > from ? -4 : 4), at = place(taken, x(m.at), from, to);
+function drawMove(svg, m, x, y, open) {
+  const from = y.get(m.from), to = y.get(m.to), tip = to + (to > from ? -4 : 4), at = x(m.at);
   const g = shape(svg, "g", { class: `move ${m.kind}` });
   shape(g, "title", {}, `${time(m.at)}  ${m.guest}: ${m.from} → ${m.to}${m.why ? `\n${m.why}` : ""}`);
   shape(g, "line", { x1: at, x2: at, y1: from, y2: to, class: "reach" });
@@ -59,7 +55,7 @@ export function drawTimeline(parent, model, open) {
     parent.replaceChildren();
     return;
   }
-  const drawn = JSON.stringify([width, names, Math.floor(model.at / 60), model.past.length, model.past[0]?.key]);
+  const drawn = JSON.stringify([width, names, Math.floor(model.at / 30 / span[0]), model.past.length, model.past[0]?.key]);
   if (parent.dataset.drawn === drawn) return;  // a new picture would close the tooltip that is being read
   parent.dataset.drawn = drawn;
   parent.replaceChildren();
@@ -70,6 +66,5 @@ export function drawTimeline(parent, model, open) {
     shape(svg, "line", { x1: left, x2: width, y1: at, y2: at, class: "lane" });
   }
   drawTimes(svg, x, model.at, span, left, width, height);
-  const taken = [];
-  for (const m of model.past) if (y.has(m.from) && y.has(m.to)) drawMove(svg, m, taken, x, y, open);
+  for (const m of model.past) if (y.has(m.from) && y.has(m.to)) drawMove(svg, m, x, y, open);
 }

@@ -1,13 +1,14 @@
 // Shows the model. All texts of hosts and guests are put in as text nodes, never as HTML.
 import { adjust, choose, chosen, onChoice } from "/choices.js";
-import { $, button, cpus, date, keep, make, memory, pastRow, percent, prose, put, putProse, span, time } from "/elements.js";
+import { $, button, colour, cpus, date, dot, keep, make, memory, pastRow, percent, prose, put, putProse, span, time } from "/elements.js";
 import { showGuest, stateOf } from "/guest.js";
+import { showJobs } from "/jobs.js";
 import { drawLoad, peaks, together } from "/load.js";
 import { byName, many, names } from "/model.js";
 import { drawTimeline } from "/timeline.js";
 
 // So many items of each list are shown until the reader asks for all. The button for that is "more-" and the list's name.
-const FOLDS = { issues: 12, environments: 8, hosts: 60, jobs: 8, protected: 4, replicas: 6, past: 10, guests: 40 };
+const FOLDS = { issues: 12, environments: 8, hosts: 60, jobs: 6, groups: 5, protected: 4, replicas: 6, past: 10, guests: 40 };
 const unfolded = new Set();
 
 // The items that are shown, in their order. rank: which ones stay, the lowest first.
@@ -22,14 +23,6 @@ function fold(list, items, rank = () => 0) {
 }
 
 const sum = (list, of) => list.reduce((n, x) => n + (of(x) ?? 0), 0);
-
-const COLOURS = 8;
-const colours = new Map();  // environment → its colour's number, which it keeps while the page is open
-function colour(environment) {
-  if (!colours.has(environment)) colours.set(environment, colours.size % COLOURS);
-  return `env${colours.get(environment)}`;
-}
-const dot = (environment) => make(`i.dot.${colour(environment)}`);
 
 let trouble = null;  // why the page isn't live, as a sentence without its full stop
 
@@ -57,6 +50,15 @@ function showLive(m) {
 function showHead(m) {
   put($("domain"), m.status.domain ?? "Violin");
   put($("source"), `Violin ${m.status.version} on ${m.status.host}, ${m.status.hypervisor?.kind ?? "no hypervisor"} ${m.status.hypervisor?.version ?? ""}`);
+}
+
+// A heading's mark names, in `data-parts`, the parts of the answer that its section shows.
+function showAges({ parts }) {
+  for (const mark of document.querySelectorAll("[data-parts]")) {
+    const its = mark.dataset.parts.split(" ").map((name) => parts[name]), late = its.filter((p) => p.late);
+    const age = Math.max(...late.map((p) => p.age_s ?? Infinity));
+    put(mark, Number.isFinite(age) ? `${span(age)} old` : late.length || its.some((p) => !p.complete) ? "incomplete" : "");
+  }
 }
 
 function hostsFigure(m) {
@@ -100,7 +102,9 @@ function issuesOf(m) {
     const text = `Everything below is from ${shownAt(m)}. The page keeps asking.`;
     return [{ key: text, level: "bad", subject: "Not live.", text }, ...m.issues];
   }
-  const well = { key: "well", level: "good", subject: "All is well.", text: "Every awake host answers, and no guest lacks anything." };
+  const held = m.jobs.filter((j) => !["running", "migrating", "starting"].includes(j.state)).length;
+  const text = `Every awake host answers, and ${held ? many(held, "job waits for its turn", "jobs wait for their turns") : "no guest lacks anything"}.`;
+  const well = { key: text, level: "good", subject: "All is well.", text };
   return m.issues.every((i) => i.level === "earlier") ? [well, ...m.issues] : m.issues;
 }
 
@@ -122,17 +126,6 @@ function showMoves(moves) {
     bar.value = done;
     bar.setAttribute("aria-label", `${m.guest}: memory that has been copied`);
     put(e.querySelector(".number"), `${Math.round(100 * done)} % of ${memory(m.memory_mib)}`);
-  });
-}
-
-// ---- jobs ----
-
-function showJobs(jobs) {
-  $("queue").hidden = !jobs.length;
-  keep($("jobs"), fold("jobs", jobs), (j) => j.id, (j) => make("li", make("p", make("bdi.name", j.name), make("span")), make("p.note")), (e, j) => {
-    e.classList.toggle("holds", !j.why);
-    put(e.querySelector("span"), ` is ${j.state}${j.until_s ? ` for about ${span(j.until_s)} more` : ""}${j.why ? `: ${j.why}` : ""}.`);
-    put(e.lastChild, `${j.vcpus} vCPUs in ${j.domain}. It has used ${span(j.used_s)} of ${span(j.run_time_s)}, and waited ${span(j.waited_s)}.`);
   });
 }
 
@@ -178,8 +171,8 @@ const BADGES = [
   [(h) => h.sleep, "asleep", "quiet"], [(h) => h.sleep?.waking, "being woken", "info"], [(h) => h.sleep?.failed, "did not wake", "warn"],
 ];
 
-// count: of its guests, if it is known.
-function updateHost(e, h, count) {
+// guests: its own, if they are known.
+function updateHost(e, h, guests) {
   const used = (h.memoryAll ?? 0) - (h.memoryFree ?? 0), whole = h.memoryAll || 1;
   const parts = (h.loads ?? []).map((g) => ({ key: g.uuid, env: g.environment, name: g.name, share: g.memory_mib / whole, moving: g.moving }));
   parts.sort((a, b) => (a.env === b.env ? byName(a, b) : a.env < b.env ? -1 : 1));
@@ -197,7 +190,8 @@ function updateHost(e, h, count) {
   const wanted = percent(h.cpu ?? 0, h.cpuAll);
   const cpu = e.querySelector(".cpu").firstElementChild;
   cpu.style.width = `${Math.min(wanted, 100)}%`;
-  cpu.className = wanted > 100 ? "bad" : wanted > 80 ? "warn" : "";
+  const isMeant = h.hasJob && !guests?.some((g) => g.short_of?.includes("CPU") && !g.isOfJob);  // a job is to fill its CPUs
+  cpu.className = isMeant ? "" : wanted > 100 ? "bad" : wanted > 80 ? "warn" : "";
   const [ram, cores] = e.querySelectorAll("dd");
   e.title = h.sleep ? h.reason : "";
   if (h.sleep) {
@@ -209,19 +203,20 @@ function updateHost(e, h, count) {
   const otherwise = h.witness_only ? "none for guests" : "not known";
   put(ram, h.memoryAll ? `${memory(used)} of ${memory(h.memoryAll)}` : otherwise);
   put(cores, h.cpuAll ? `${cpus(h.cpu ?? 0)} of ${cpus(h.cpuAll)}` : otherwise);
-  put(e.querySelector(".count"), count == null ? "" : many(count, "guest"));
+  const off = guests?.filter((g) => g.state === "off").length;
+  put(e.querySelector(".count"), guests ? `${many(guests.length - off, "guest")}${off ? `, ${off} more off` : ""}` : "");
 }
 
 function showHosts({ hosts, guests, unlisted }) {
   const isKnown = (h) => h.current && !unlisted.some((x) => x.host === h.name || x.all);
-  const count = (h) => (isKnown(h) ? guests.filter((g) => g.host === h.name).length : null);
+  const guestsOn = (h) => (isKnown(h) ? guests.filter((g) => g.host === h.name) : null);
   keep($("host-list"), fold("hosts", hosts, (h) => (h.current || h.sleep ? 1 : 0)), (h) => `${h.id} ${h.name}`, (h) => {
     const name = button("name", () => showOnly({ host: h.name }), make("bdi", h.name));
     name.title = "Show its guests";
     return make("li.host", make("h3", name), make("ul.badges"), make("span.count.note"),
       make("dl", make("dt", "Memory"), make("dd"), make("div.meter.memory"), make("dt", "CPU wanted"), make("dd"),
         make("div.meter.cpu", make("i"))));
-  }, (e, h) => updateHost(e, h, count(h)));
+  }, (e, h) => updateHost(e, h, guestsOn(h)));
 }
 
 // ---- the past day ----
@@ -234,12 +229,12 @@ function showLoad(m) {
   const steps = together(told.filter((h) => !choice.value || h.id === choice.value));
   const missing = choice.value ? [] : m.hosts.filter((h) => !h.load.length && !h.witness_only).map((h) => h.name);
   drawLoad($("curves"), steps, m.step, m.at);
-  put($("peaks"), `${peaks(steps)}${missing.length ? ` The load of ${names(missing)} is not known.` : ""}`);
+  put($("peaks"), `${peaks(steps, m.step, m.at)}${missing.length ? ` The load of ${names(missing)} is not known.` : ""}`);
 }
 
 function showPast(m) {
   drawTimeline($("timeline"), m, (key) => {
-    unfolded.add("earlier");
+    unfolded.add("past");
     render();
     const row = [...$("past").children].find((e) => e.dataset.key === key);
     row?.scrollIntoView({ block: "center" });
@@ -363,9 +358,10 @@ function render() {
   for (const e of model.environments) colour(e.name);
   showHead(model);
   showFigures(model);
+  showAges(model);
+  showJobs(model, fold);
   showMoves(model.moves);
   showHosts(model);
-  showJobs(model.jobs);
   showProtection(model.protection);
   showReplicas(model.status.replicas ?? []);
   showLoad(model);
@@ -380,6 +376,7 @@ export function show(m, why) {
   model = m;
   trouble = why;
   render();
+  fitHeader();
   if (isFirst) document.querySelector(":target")?.scrollIntoView();  // it was hidden when the browser looked for it
 }
 
@@ -416,5 +413,10 @@ document.addEventListener("keydown", (e) => {
     $("filter").focus();
   }
 });
+// A link's heading comes to rest below the header, whose lines wrap in a narrow window.
+const header = document.querySelector("header");
+const fitHeader = () => (document.documentElement.style.scrollPaddingTop = `${header.offsetHeight + 12}px`);
+new ResizeObserver(fitHeader).observe(header);
+new ResizeObserver(() => model && showJobs(model, fold)).observe($("queue-title"));
 new ResizeObserver(() => model && showPast(model)).observe($("timeline"));
 new ResizeObserver(() => model && showLoad(model)).observe($("load-title"));
