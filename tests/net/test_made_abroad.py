@@ -102,10 +102,12 @@ def commands_reach_them():
         return not survey["missing"] and set(NODES) <= {guest["name"] for guest in survey["guests"]}
 
     wait_for("it has heard of their hosts", reaches_the_nodes, 120)
-    earth[0].order("env", "stop", "mpi")
-    assert not running(lab.hosts)
-    earth[0].order("env", "start", "mpi")
-    assert running(venus) == NODES
+    for how in [], ["--save"]:
+        earth[0].order("env", "stop", "mpi", *how)
+        assert not running(lab.hosts)
+        assert sum("saved" in g for h in venus for g in h.json("guests", "--off")) == (len(NODES) if how else 0)
+        earth[0].order("env", "start", "mpi")
+        assert running(venus) == NODES
 
     assert "where the others are" in earth[0].order("env", "resize", "mpi", "3").stderr
     assert running(venus) == NODES + ["mpi-3"]

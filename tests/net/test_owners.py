@@ -93,6 +93,8 @@ def the_commands():
     for line, after in ("resize 3", [1, 2, 3]), ("stop 2 3", [1]), ("start physics-2 3", [1, 2, 3]):
         owner(line)
         assert running() == after, line
+    assert "are saved" in owner("stop 2 3 --save") and running() == [1] and owner("show").count(" saved ") == 2
+    owner("start 2 3")
     r = sshd.ssh(ada, "stop 1 9 2", check=False)
     assert r.returncode == 1 and "physics-9" in r.stderr and running() == [3], r
     owner("start 1 2")

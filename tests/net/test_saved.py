@@ -111,9 +111,17 @@ def a_guest_of_xl_becomes_violins():
 
 
 @test
+def a_protected_guest_is_not_saved():
+    """even before its protection holds"""
+    HOME.order("env", "protect", "job", "--disks", check=False)
+    refused("guest", "stop", "job-1", "--save", says="it is protected")
+    HOME.order("env", "unprotect", "job")
+
+
+@test
 def files_end_with_their_environment():
     """nothing is left"""
-    h1.order("env", "stop", "job", "--save")
+    save("job-1")
     h1.order("env", "remove", "job", "--force")
     wait_for("the files are gone", lambda: not files())
 

@@ -152,7 +152,7 @@ void host_saved_listed(const struct daemon *d, struct hv_guest *guests, unsigned
 {
     for (struct hv_guest *domain = guests; domain < guests + n; domain++) {
         const struct kept_guest *g = keeper_find(d->keeper, &domain->uuid);
-        if (!is_in_file(g))
+        if (!is_in_file(g) || (guest_is_saved(&g->is) && domain->state == HV_RUNNING))
             continue;
 
         /* The agent restores a guest as if it arrived, but to the daemon that is a start. */
