@@ -98,6 +98,7 @@ struct place_guest places_asks(struct daemon *d, const struct vi_id *env, const 
 
     list.n = 0;
     list_refusals(d->places, guest);
+    places_exclude_cpus_of_saved(d, guest, &list);
     asks.exclusion = list.of;
     asks.n_exclusions = list.n;
     asks.receiver = host_only_receiver(d, env, guest, name);

@@ -466,6 +466,14 @@ static const struct hv_guest *saved_guest(struct daemon *d, const struct vi_id *
     return out;
 }
 
+void places_exclude_cpus_of_saved(struct daemon *d, const struct vi_id *guest, struct exclusions *x)
+{
+    struct hv_guest saved;
+
+    if (saved_guest(d, guest, &saved))
+        places_exclude_cpus(d, &saved, x);
+}
+
 static void on_fits(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct fitting *f = arg;

@@ -54,7 +54,10 @@ struct exclusions {
 
 /* cpus.c: adds the kinds of CPU and Xen to which a guest of this host can't migrate. */
 void places_exclude_cpus(struct daemon *d, const struct hv_guest *g, struct exclusions *x);
-/* The same for a guest that is made on a host with the digest `cpu`. */
+/* Adds those of a guest that is saved here, and none for any other. */
+void places_exclude_cpus_of_saved(struct daemon *d, const struct vi_id *guest,
+                                  struct exclusions *x);
+/* Adds those of a guest that is made on a host with the digest `cpu`. */
 void places_exclude_cpus_of_new(struct daemon *d, uint64_t cpu, bool is_levelled,
                                 struct exclusions *x);
 

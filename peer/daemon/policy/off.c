@@ -221,13 +221,17 @@ static void on_hosts(struct places_hosts *v)
             hosts[n++] = places_host_of(d, h);
 
     const struct place_guest asks = g ? describe(d, e, g) : (struct place_guest){0};
-    const struct place_host *best = place_choose(&asks, hosts, n, place_by_memory).host;
+    const struct place_choice c = place_choose(&asks, hosts, n, place_by_memory);
     if (!stays_off(d, e)) {
         wait_for(e, LOOK_AGAIN);
-    } else if (!best) {
-        give_up(d, e, VI_EFULL, e->why[0] ? e->why : "no other host may take it");
+    } else if (!c.host) {
+        if (!e->why[0])
+            vi_text_add(e->why, sizeof e->why, "no other host may take it%s%s",
+                        c.obstacle.reason ? ": " : "",
+                        c.obstacle.reason ? PLACE_TEXT_OF(c.obstacle) : "");
+        give_up(d, e, VI_EFULL, e->why);
     } else {
-        e->peer = best->id;
+        e->peer = c.host->id;
         offer(d, e);
     }
 }
