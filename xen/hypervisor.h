@@ -118,6 +118,9 @@ struct hv_report {
     struct pressure pressure; /* if it is known, `sequence` is the guest's clock in ms */
     bool urgent;  /* it was sent before its time, because the use of memory has changed */
     bool hotplug; /* the guest would use memory beyond the maximum that it booted with */
+    /* The frame with its kernel's vmcoreinfo, by which its free memory is found; 0: not known. Only
+     * the agent has it. */
+    uint64_t vmcoreinfo;
 };
 
 #define HV_VLANS 48

@@ -51,6 +51,7 @@ static const struct {
     {"held_ms", COUNT_MAX, AT(r.pressure.held_ms)},
     {"capped_kb", COUNT_MAX, AT(r.pressure.capped_kb)},
     {"io_stall_ms", COUNT_MAX, AT(r.pressure.io_stall_ms)},
+    {"vmcoreinfo", KB_MAX / 4, AT(r.vmcoreinfo)},
 };
 
 static uint64_t *value_of(struct line *line, unsigned word)

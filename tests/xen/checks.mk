@@ -146,6 +146,12 @@ check-xen-jobs: need-xen need-xen-adapt
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-jobs "$(PYTHON) tests/xen/check_jobs.py $(BUILD)/violin $(FACTS)"
 
+# A real Xen host saves a guest and restores it: its memory, its disk, a full host and a power cut. RELEASE=13: with Xen 4.20.
+.PHONY: check-xen-save
+check-xen-save: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-save "$(PYTHON) tests/xen/check_save.py $(BUILD)/violin $(FACTS)"
+
 # Hosts shut down and start beside Debian's xendomains: each guest runs once, with its newest disks.
 .PHONY: check-shutdown
 check-shutdown: need-xen

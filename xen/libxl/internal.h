@@ -190,7 +190,10 @@ struct backend_op {
     unsigned n_moving;
     struct kept_disk moving[HV_DISKS_MAX];
 
-    bool to_file; /* suspend_to_file */
+    /* suspend_to_file */
+    bool to_file;
+    uint64_t vmcoreinfo; /* as in struct hv_report */
+
     /* suspend: the guest's balloon is brought to rest first */
     backend_step *rested;
     vi_time held_at;
@@ -357,6 +360,7 @@ int backend_host_facts(struct backend *lx);
 #define BACKEND_REPORT_TOKEN "report"
 /* Fills in g->report. A guest that may have the agent is watched from then on. */
 void backend_report_read(struct backend *lx, struct backend_dom *dom, struct hv_guest *g);
+uint64_t backend_report_vmcoreinfo(struct backend *lx, uint32_t domid);
 void backend_report_unwatch(struct backend *lx, const struct backend_dom *dom);
 /* The first only notes a watch, and the second reads. So a stream of reports holds nothing up. */
 void backend_report_touched(struct backend *lx, const char *path);

@@ -304,6 +304,7 @@ static void send_now(struct backend_op *op)
 /* The guest stands still before its first page is read, so its balloon may do what it likes. */
 static void send_to_file(struct backend_op *op)
 {
+    op->vmcoreinfo = backend_report_vmcoreinfo(op->lx, op->domid);
     blocking(op->fd);
     backend_wake(op);
     backend_started(op,

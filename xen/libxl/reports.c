@@ -52,6 +52,14 @@ void backend_report_read(struct backend *lx, struct backend_dom *dom, struct hv_
         w->set = xs_watch(lx->xs, node_of(dom->domid, REPORT).path, BACKEND_REPORT_TOKEN);
 }
 
+uint64_t backend_report_vmcoreinfo(struct backend *lx, uint32_t domid)
+{
+    struct hv_report report;
+
+    read_report(lx, domid, &report);
+    return report.vmcoreinfo;
+}
+
 void backend_report_unwatch(struct backend *lx, const struct backend_dom *dom)
 {
     if (dom->reports.set)

@@ -10,6 +10,7 @@
  * If the hook is missing or never connects, Xen makes its own five rounds. If the agent or the
  * stream ends while the hook waits, the copy fails, and the guest runs on. */
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +26,7 @@
 #include "peer/base/array.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "xen/libxl/early.h"
 #include "xen/libxl/hook/rounds.h"
 #include "xen/libxl/internal.h"
@@ -76,11 +78,29 @@ static bool restores_superpages(const struct backend_op *op)
     return op->pipe >= 0 && op->ao && op->d && op->d->type != HV_PV;
 }
 
+/* Lets the hook leave out the free memory of the guests that are being saved (hook/unused.c). */
+static void name_vmcoreinfos(const struct backend *lx)
+{
+    char frames[1024] = "", word[48];
+
+    for (const struct backend_op *op = lx->ops; op; op = op->next) {
+        snprintf(word, sizeof word, " %u=%" PRIu64, op->domid, op->vmcoreinfo);
+        if (op->vmcoreinfo && op->ao && strlen(frames) + strlen(word) < sizeof frames)
+            vi_text_add(frames, sizeof frames, "%s", word);
+    }
+    if (lx->hook && frames[0]) {
+        setenv(HOOK_VMCOREINFO, frames, 1);
+        setenv("LD_PRELOAD", lx->hook, 1);
+    }
+}
+
 pid_t backend_rounds_fork(void *backend)
 {
     const struct backend *lx = backend;
     pid_t pid = fork();
 
+    if (pid == 0)
+        name_vmcoreinfos(lx);
     for (const struct backend_op *op = lx->ops; pid == 0 && op; op = op->next)
         if (op->rounds && !op->rounds->connected) {
             char sockets[sizeof op->rounds->address.sun_path];

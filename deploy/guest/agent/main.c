@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/sysinfo.h>
@@ -28,6 +29,7 @@ struct agent {
     struct oversized oversized;
     struct rereads uncapped; /* as last reported */
     bool hotplug;
+    uint64_t vmcoreinfo;
 
     bool in_hold;
     vi_time held_at; /* the latest look of this hold, once something is held; else 0 */
@@ -148,7 +150,8 @@ static void report(struct agent *a, bool urgent)
                                        .holds = a->holds,
                                        .held_ms = (uint64_t)(a->held_for / VI_MSEC)},
                           .urgent = urgent,
-                          .hotplug = a->hotplug};
+                          .hotplug = a->hotplug,
+                          .vmcoreinfo = a->vmcoreinfo};
 
     a->urged |= urgent;
     figures_report(&a->figures, &r);
@@ -212,6 +215,14 @@ static void take_look(struct agent *a)
 
 /* ---- the start and the end ---- */
 
+/* Returns the frame of the kernel's note about its own layout, or 0. */
+static uint64_t find_vmcoreinfo(void)
+{
+    char text[64];
+
+    return strtoull(figures_file("/sys/kernel/vmcoreinfo", text, sizeof text), NULL, 16) / 4096;
+}
+
 /* Debian's kernels leave added memory unused unless they are told otherwise. */
 static bool enable_hotplug(bool may_change)
 {
@@ -248,6 +259,7 @@ static void prepare(struct agent *a)
     if (may->hold != HOLD_NOTHING || may->overcommit || may->hotplug || may->priority)
         changes_guard();
     a->hotplug = enable_hotplug(may->hotplug);
+    a->vmcoreinfo = find_vmcoreinfo();
     if (may->overcommit)
         overcommit_open(&a->overcommit);
     if (may->priority) {

@@ -136,6 +136,19 @@ static void test_an_agent_says_what_it_holds(void **unused)
     assert_int_equal(parse(&r, FIGURES " held_ms=1 held_ms=1"), VI_EPROTO);
 }
 
+static void test_the_longest_report_fits(void **unused)
+{
+    struct hv_report r;
+    char text[HV_REPORT_MAX];
+    (void)unused;
+
+    memset(&r, 0xff, sizeof r);
+    r.urgent = r.hotplug = r.pressure.known = r.present = true;
+    assert_in_range(hv_report_format(&r, text), 1, HV_REPORT_MAX - 1);
+    assert_int_equal(parse(&r, text), 0);
+    assert_int_equal(r.vmcoreinfo, UINT64_C(1) << 34);
+}
+
 static void test_guest_tools(void **unused)
 {
     static const char *const bad[] = {"",    "-1",   "12 kB",       " 12",
@@ -172,6 +185,7 @@ int main(void)
         cmocka_unit_test(test_bad),
         cmocka_unit_test(test_too_long_and_none),
         cmocka_unit_test(test_names),
+        cmocka_unit_test(test_the_longest_report_fits),
         cmocka_unit_test(test_guest_tools),
         cmocka_unit_test(test_an_agent_says_what_it_holds),
         cmocka_unit_test(test_written_and_read),

@@ -28,10 +28,6 @@
 #define HEIR_WAITS_NS     250000000 /* for the last pages to leave this host */
 #define SILENT_US         10000000
 
-/* libxenctrl exports these, but no public header has them. */
-int writev_exact(int fd, const struct iovec *parts, int n);
-int xc_get_pfn_type_batch(xc_interface *xch, uint32_t dom, unsigned n, xen_pfn_t *frames);
-
 static struct saving {
     bool steered;
     uint32_t domid;
@@ -202,7 +198,7 @@ REPLACES int xc_shadow_control(xc_interface *xch, uint32_t domid, unsigned sop, 
  * level that looks like a superpage, and ends the migration. So those wait for the last round. */
 REPLACES int xc_get_pfn_type_batch(xc_interface *xch, uint32_t dom, unsigned n, xen_pfn_t *frames)
 {
-    int rc = XENS(xc_get_pfn_type_batch)(xch, dom, n, frames);
+    int rc = unused_types(xch, dom, n, frames);
 
     for (unsigned i = 0; rc == 0 && saving.tracker && !saving.suspended && i < n; i++) {
         xen_pfn_t level = frames[i] & XEN_DOMCTL_PFINFO_LTABTYPE_MASK;

@@ -77,6 +77,7 @@ REPLACES int xc_domain_save(xc_interface *xch, int io_fd, uint32_t dom, uint32_t
         return -1;
     }
 
+    unused_begin(xch, dom, flags);
     stream = io_fd;
     agent = connect_to_agent(dom);
     if (agent >= 0) {

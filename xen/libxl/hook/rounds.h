@@ -8,6 +8,9 @@
 
 #define HOOK_FILE     "rounds.so"
 #define HOOK_VARIABLE "VIOLIN_ROUNDS"
+/* Another variable has " DOMID=FRAME" for each guest that is being saved: its report's vmcoreinfo.
+ */
+#define HOOK_VMCOREINFO "VIOLIN_VMCOREINFO"
 
 /* A single byte. */
 #define HOOK_ROUND_ENDED 'r'
