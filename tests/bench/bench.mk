@@ -3,12 +3,13 @@
 BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/bench_*.py))
 .PHONY: bench $(BENCHES)
 bench: $(BENCHES)
-$(filter-out bench-boot bench-replica bench-migrate bench-adapt bench-downtime bench-tunnels bench-mpi bench-turns,$(BENCHES)): $(BUILD)/violin-sim
+$(filter-out bench-boot bench-replica bench-migrate bench-adapt bench-downtime bench-save bench-tunnels bench-mpi bench-turns,$(BENCHES)): $(BUILD)/violin-sim
 $(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
 bench-disk: need-xen $(BUILD)/tests/copy_cost
 bench-downtime: need-xen
+bench-save: need-xen need-xen-adapt
 bench-replica: need-disk-faults need-replica $(BUILD)/tests/action_probe
 bench-sleep: $(BUILD)/tests/nights
 bench-turns: $(BUILD)/tests/turns_cost
@@ -23,7 +24,7 @@ bench-policy: export TRACES := $(TRACES)
 SAMPLES ?= $(BUILD)/samples
 bench-migrate: need-migrate $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
 bench-migrate: export SAMPLES := $(SAMPLES)
-bench-migrate bench-adapt bench-downtime bench-tunnels bench-mpi: export VIOLIN := $(abspath $(BUILD)/violin)
+bench-migrate bench-adapt bench-downtime bench-save bench-tunnels bench-mpi: export VIOLIN := $(abspath $(BUILD)/violin)
 bench-adapt: need-migrate
 $(BUILD)/tests/xl_stream: $(BUILD)/obj/tests/bench/xl_stream.o $(BUILD)/libviolin.a
 	@echo '  LINK   $@'
