@@ -1,5 +1,9 @@
 # shellcheck shell=sh
-# A part of a seed, which sets CLUSTER and ADDRESS. It runs early in each boot.
+# A part of a seed, which sets CLUSTER, ADDRESS and KEY. It runs early in each boot.
+if [ -n "$KEY" ] && [ ! -s /etc/violin/cluster.key ]; then
+    mkdir -p /etc/violin
+    (umask 77 && echo "$KEY" >/etc/violin/cluster.key)
+fi
 python=$(sed -n '1s/^#! *//p' "$(command -v cloud-init)")
 program="${python:-/usr/bin/python3} /usr/local/share/violin/guest/violin-cluster.py $CLUSTER $ADDRESS"
 if [ -e /etc/violin/no-cluster ]; then

@@ -3,8 +3,12 @@
 Usage: violin-cluster.py CLUSTER ADDRESS/PREFIX
 
 Each node greets the head every few seconds. The head lists those that it hears in the hostfile, and answers with that
-list, its users' public keys and its name servers. Both use a port that only root can send from."""
+list, its users' public keys and its name servers. Both use a port that only root can send from.
+
+Each message has a proof by the cluster's key, and the head's answer repeats the node's nonce. So a node believes nobody
+else who has the head's address, and no answer of a former head."""
 import fcntl
+import hmac
 import ipaddress
 import json
 import os
@@ -24,9 +28,10 @@ MISSED = 5  # periods, after which a node leaves the hostfile
 PATIENCE = 60  # periods that a node's first boot waits for the head
 FIRST, NODES = 10, 64  # node n has the address FIRST + n
 HOSTFILE, JOINED = "/etc/violin/hosts", "/etc/violin/joined"
+KEY = "/etc/violin/cluster.key"  # without this file, messages have and need no proof
 KNOWN_HOSTS = "/etc/ssh/ssh_known_hosts2"  # ssh reads it, and other programs leave it alone
 BOOTED = "/var/lib/cloud/instance/boot-finished"
-FAULTS = OSError, ValueError, TypeError, LookupError, subprocess.SubprocessError
+FAULTS = OSError, ValueError, TypeError, LookupError, RecursionError, subprocess.SubprocessError
 SIOCGIFADDR = 0x8915
 
 
@@ -142,10 +147,18 @@ def announce() -> None:
 
 # ---- the two roles ----
 
+def proof(sender: int, receiver: int, fields: Dict[str, Any]) -> str:
+    """Returns "" if the cluster has no key."""
+    key, text = read(KEY).strip(), json.dumps([sender, receiver, fields], sort_keys=True)
+    return key and hmac.new(key.encode(), text.encode(), "sha256").hexdigest()
+
+
 class Member:
     def __init__(self, cluster: str, own: ipaddress.IPv4Interface) -> None:
         self.cluster, self.network = cluster, own.network
+        self.own = int(own.ip) - int(own.network[0])
         self.periods = 0
+        self.nonce = os.urandom(16).hex()
         self.nodes: Dict[int, Any] = {}
         self.keys: Dict[str, str] = {}
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -153,7 +166,16 @@ class Member:
         self.socket.bind(("", PORT))
 
     def send(self, host: int, **fields: Any) -> None:
-        self.socket.sendto(json.dumps(fields).encode(), (str(self.network[host]), PORT))
+        message = json.dumps({**fields, "proof": proof(self.own, host, fields)})
+        self.socket.sendto(message.encode(), (str(self.network[host]), PORT))
+
+    def verified(self, host: int, data: bytes) -> Dict[str, Any]:
+        """Returns a message's fields, or raises ValueError unless it is from a member of this cluster."""
+        said = dict(json.loads(data))
+        given, needed = str(said.pop("proof", "")), proof(host, self.own, said)
+        if needed and not hmac.compare_digest(given.encode(), needed.encode()):
+            raise ValueError(f"{self.network[host]} doesn't have the key in {KEY}")
+        return said
 
     def heard(self) -> Iterator[Any]:
         """For one period: the last part of each sender's address, and its bytes."""
@@ -191,22 +213,26 @@ class Head(Member):
     def hear(self, host: int, data: bytes) -> None:
         if not FIRST < host <= FIRST + NODES:
             return
-        said = json.loads(data)
+        said = self.verified(host, data)
         if said["ready"]:
             self.nodes[host - FIRST] = {"cpus": int(said["cpus"]), "key": public_key(said["key"]),
                                         "heard": self.periods}
-        self.send(host, slots=self.slots(), dns=name_servers(), keys={} if said["ready"] else self.keys)
+        self.send(host, slots=self.slots(), dns=name_servers(), keys={} if said["ready"] else self.keys,
+                  nonce=said.get("nonce"))
 
 
 class Node(Member):
     def turn(self) -> None:
         keys = "".join(read(f"/etc/ssh/ssh_host_{kind}_key.pub") for kind in ("ed25519", "ecdsa", "rsa"))
-        self.send(1, ready=os.path.exists(JOINED) and os.path.exists(BOOTED), cpus=os.cpu_count(), key=public_key(keys))
+        self.send(1, ready=os.path.exists(JOINED) and os.path.exists(BOOTED), cpus=os.cpu_count(), key=public_key(keys),
+                  nonce=self.nonce)
 
     def hear(self, host: int, data: bytes) -> None:
         if host != 1:
             return
-        said = json.loads(data)
+        said = self.verified(host, data)
+        if read(KEY) and said["nonce"] != self.nonce:
+            return
         self.write_hostfile(said["slots"])
         if said["keys"] and not os.path.exists(JOINED):
             self.join(said["keys"])
@@ -220,7 +246,7 @@ class Node(Member):
             write("/etc/resolv.conf", "".join(f"nameserver {a}\n" for a in servers))
 
     def join(self, keys: Dict[str, str]) -> None:
-        """Only once, so that nobody gets in who poses as the head later."""
+        """Only once, so that a key which its user has removed stays out."""
         known = [u for u in users() if u.pw_name in keys]
         for user in known:
             as_user(user, 'printf "\\n%s\\n" "$1" >>authorized_keys; sync authorized_keys',

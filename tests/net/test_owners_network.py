@@ -16,7 +16,7 @@ from harness import main, needs, part, test
 from lab import Lab, run, wait_for
 from lans import Lan, reaches
 from sshd import make_key
-from watch import EVERYBODY, in_ns, raw, udp
+from watch import EVERYBODY, Watch, in_ns, raw, udp
 
 lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe", "outside-bridge": "xenbr1"})
 h1, h2 = lab.hosts
@@ -325,6 +325,38 @@ def attached_and_declared_bridges():
         wait_for("the port is listed", lambda g=owners: g["uuid"][:8] in filter_of(h1))
         assert not ways_in(h1, "eth0", FORGED, device, owners["netns"])
         assert {"ipv6", "broadcast", "arp"} <= ways_in(h1, "eth0", operators["mac"], device, operators["netns"])
+
+
+def addresses_that_pass(guest, *hosts):
+    """Returns those of these last parts of addresses that the guest can claim, by ARP or as a sender."""
+    with Watch(lab, {}, h1, interface="neighbour") as watch:
+        for n in hosts:
+            address = f"10.9.0.{n}"
+            send(GUESTS, guest["port"], [arp(guest["mac"], address, "192.0.2.1"),
+                                         udp(guest["mac"], EVERYBODY, address, "255.255.255.255", b"")])
+        send(GUESTS, guest["port"], [udp(guest["mac"], EVERYBODY, "172.17.0.2", "255.255.255.255", b"the end")])
+        wait_for("another network's address passes", lambda: watch.count(h1, b"the end"))
+        return {n for n in hosts if watch.count(h1, bytes([10, 9, 0, n]))}
+
+
+@test
+@needs()
+def nodes_keep_to_the_addresses_of_their_grant():
+    """though nobody else has used the others"""
+    do("drain host2")
+    do("env create chem --guests 1 --head=host1 --kernel vmlinuz --memory 64 --network 10.9.0.0/24")
+    do("undrain host2")
+    bridge, tried = h1.json("env", "show", "chem")["bridge"], (1, 2, 10, 11, 12, 13, 254)
+    plug(h1, "neighbour", bridge)
+    node = {"mac": FORGED, "port": plug(h1, f"vif{domid(h1, 'chem-1')}.0", bridge)}
+    assert addresses_that_pass(node, *tried) == set(tried)
+
+    do(f"env grant chem {GRANT} --max-guests 2")
+    wait_for("only the cluster's pass", lambda: addresses_that_pass(node, *tried) == {1, 11, 12})
+    do("guest stop chem-head")
+    wait_for("the head's is none of them", lambda: addresses_that_pass(node, *tried) == {11, 12})
+    do("env ungrant chem")
+    wait_for("all pass again", lambda: addresses_that_pass(node, *tried) == set(tried))
 
 
 @test

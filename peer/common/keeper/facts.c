@@ -9,6 +9,7 @@ static const char *const lines[] = {
     [FACT_RELEASED] = "~released=1\n",
     [FACT_CRASH_ENDS] = "~on_crash_chosen=1\n",
     [FACT_CLUSTER] = "~cluster=1\n",
+    [FACT_KEYED] = "~keyed=1\n",
     [FACT_SINGLE] = "~single=1\n",
 };
 

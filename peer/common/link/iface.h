@@ -41,6 +41,11 @@ struct agent_reserved {
     struct {
         uint8_t mac[6], ip[16]; /* IPv4 is mapped into IPv6 */
     } address[AGENT_RESERVED];
+    /* The first n_nodes guests may use no IPv4 address of these ranges either. */
+    unsigned n_nodes, n_ranges;
+    struct agent_range {
+        uint8_t first[4], last[4];
+    } range[2];
 };
 
 /* The guests that may not reach this host, because they have owners. */

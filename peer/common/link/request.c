@@ -186,7 +186,12 @@ static const struct method methods[AGENT_COUNT] = {
             F_ANY(agent_request, reserved.domid[0])),
         F_LIST(agent_request, reserved.address, reserved.n, F_TUPLE(
             F_BYTES(agent_request, reserved.address[0].mac),
-            F_BYTES(agent_request, reserved.address[0].ip))))},
+            F_BYTES(agent_request, reserved.address[0].ip))),
+        F_OPTIONAL(
+            F_UINT(agent_request, reserved.n_nodes, AGENT_RESERVED),
+            F_LIST(agent_request, reserved.range, reserved.n_ranges, F_TUPLE(
+                F_BYTES(agent_request, reserved.range[0].first),
+                F_BYTES(agent_request, reserved.range[0].last)))))},
     [AGENT_OWNERS] = {"owners", 0, PARAMS(
         F_BIN(agent_request, owners.cluster_mac, owners.n_clusters),
         F_BIN(agent_request, owners.guest, owners.n_guests))},

@@ -2,19 +2,24 @@
  * environment. The agent filters their ports, since frames within a host never reach the daemon.
  *
  * The switch knows the addresses that guests have claimed. A guest that only answers guests of its
- * own host is never heard there, so its host asks for each address of the networks in use. */
+ * own host is never heard there, so its host asks for each address of the networks in use.
+ *
+ * Nothing is heard of a guest that is off. So in the network that Violin has given them, nodes may
+ * use only the addresses of the nodes that their grant allows. */
 #include "peer/daemon/owners/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/amount.h"
+#include "peer/base/bytes.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/ethernet/ethernet.h"
 
 #define LOOK_EVERY  (500 * VI_MSEC)
 #define ORDER_EVERY (2 * VI_SEC) /* a port may appear after its guest is listed */
 #define ASK_EVERY   VI_MIN
-#define KEPT_FOR    VI_HOUR /* an address stays reserved while its guest is off, or silent */
+#define KEPT_FOR    VI_HOUR /* after this host has last known of the address's guest */
 #define NETWORKS    4       /* of 256 addresses each, in which a host asks */
 
 static const uint8_t mapped_ip4[12] = {[10] = 0xff, 0xff};
@@ -25,7 +30,7 @@ struct reservations {
     unsigned n;
     struct reservation {
         uint8_t mac[6], ip[IP_BYTES];
-        vi_time seen;
+        vi_time claimed, seen; /* the address, and its guest */
     } address[AGENT_RESERVED];
     bool overflows;
     uint64_t ordered, asked; /* hashes of the latest order, and of the networks */
@@ -39,7 +44,9 @@ struct look {
     struct reservations *r;
     vi_time now;
     struct agent_reserved order;
-    bool has_others; /* run on this host */
+    bool has_others, has_head;      /* run on this host */
+    uint32_t mask, cluster_network; /* of the nodes here, in the host's byte order */
+    unsigned last_node;             /* the highest number here, which may exceed a lowered grant */
     unsigned n_networks;
     uint8_t network[NETWORKS][3];
 };
@@ -62,6 +69,17 @@ static bool is_owners_mac(const struct look *k, const uint8_t mac[6])
     return !memcmp(of_node, mac, 6);
 }
 
+/* Returns the place of the address that was claimed longest ago, if that is over KEPT_FOR ago.
+ * Otherwise returns the end of the full table. */
+static struct reservation *make_way(const struct look *k)
+{
+    struct reservation *oldest = k->r->address, *end = oldest + AGENT_RESERVED;
+
+    for (struct reservation *a = oldest; a < end; a++)
+        oldest = a->claimed < oldest->claimed ? a : oldest;
+    return k->now - oldest->claimed > KEPT_FOR ? oldest : end;
+}
+
 static void reserve(struct look *k, const uint8_t mac[6], const uint8_t ip[IP_BYTES])
 {
     struct reservations *r = k->r;
@@ -69,6 +87,8 @@ static void reserve(struct look *k, const uint8_t mac[6], const uint8_t ip[IP_BY
 
     while (a < r->address + r->n && (memcmp(a->mac, mac, 6) || memcmp(a->ip, ip, IP_BYTES)))
         a++;
+    if (a == r->address + AGENT_RESERVED)
+        a = make_way(k);
     if (a == r->address + AGENT_RESERVED) {
         if (!r->overflows)
             daemon_warn(k->d, WARN_GUEST,
@@ -82,7 +102,15 @@ static void reserve(struct look *k, const uint8_t mac[6], const uint8_t ip[IP_BY
     r->n += a == r->address + r->n;
     memcpy(a->mac, mac, 6);
     memcpy(a->ip, ip, IP_BYTES);
-    a->seen = k->now;
+    a->claimed = a->seen = k->now;
+}
+
+/* Keeps the addresses of a guest that is still there, however silent. */
+static void keep_addresses_of(struct look *k, const uint8_t mac[6])
+{
+    for (struct reservation *a = k->r->address; a < k->r->address + k->r->n; a++)
+        if (!memcmp(a->mac, mac, 6))
+            a->seen = k->now;
 }
 
 /* With its link-local address by RFC 4291, which it may never claim aloud. */
@@ -103,6 +131,50 @@ static void note_network(struct look *k, const uint8_t ip[IP_BYTES])
         memcpy(k->network[k->n_networks++], ip + 12, 3);
 }
 
+/* The order has the nodes first that Violin has given an address. */
+static void add_owners_guest(struct look *k, const struct hv_guest *g)
+{
+    const struct kept_guest *made = keeper_kept(k->d->keeper, &g->uuid, ORIGIN_MADE);
+    struct agent_reserved *o = &k->order;
+    uint8_t given[4];
+    unsigned prefix = made ? provision_given_address(&made->is, given) : 0;
+    uint32_t mask = prefix ? UINT32_MAX << (32 - prefix) : 0;
+    uint32_t network = prefix ? get_be32(given) & mask : 0;
+    bool is_held = prefix && (!o->n_nodes || (mask == k->mask && network == k->cluster_network));
+    unsigned place = is_held ? o->n_nodes++ : o->n_guests;
+
+    o->domid[o->n_guests++] = o->domid[place];
+    o->domid[place] = g->domid;
+    if (is_held) {
+        k->mask = mask;
+        k->cluster_network = network;
+        k->has_head |= made->is.head;
+        k->last_node = (unsigned)vi_greater(k->last_node, made->is.number);
+    }
+}
+
+static void add_range(struct agent_reserved *o, uint32_t first, uint32_t last)
+{
+    if (first > last)
+        return;
+
+    put_be(o->range[o->n_ranges].first, 4, first);
+    put_be(o->range[o->n_ranges++].last, 4, last);
+}
+
+/* Without a head here, the head's address may be a router's. */
+static void add_ranges(struct look *k)
+{
+    struct provision_spec s = {.prefix = (unsigned)__builtin_popcount(k->mask)};
+    unsigned last_node = (unsigned)vi_greater(vi_greater(k->last_node, k->e->grant.max_guests), 1);
+    if (!k->order.n_nodes)
+        return;
+
+    put_be(s.net4, 4, k->cluster_network);
+    add_range(&k->order, provision_address(&s, 0) + k->has_head, provision_address(&s, 1) - 1);
+    add_range(&k->order, provision_address(&s, 1) + last_node, k->cluster_network | ~k->mask);
+}
+
 static void look_here(struct look *k)
 {
     uint8_t given[IP_BYTES] = {[10] = 0xff, 0xff};
@@ -113,15 +185,21 @@ static void look_here(struct look *k)
         if (!is_owners(k, runs))
             k->has_others |= envs_has_guest(k->d, k->e, runs);
         else if (k->order.n_guests < AGENT_RESERVED)
-            k->order.domid[k->order.n_guests++] = runs->domid;
+            add_owners_guest(k, runs);
     }
+    add_ranges(k);
 
     for (unsigned pos = 0; envs_find_guest(k->d, k->e, &pos, &g);) {
-        if (!g.record || !provision_given_address(&g.record->is, given + 12))
+        bool has_address = g.record && provision_given_address(&g.record->is, given + 12);
+        if (has_address)
+            note_network(k, given);
+        if (!g.record || envs_if_granted(k->e, g.name) || !guest_described(&g.record->is, &desc))
             continue;
-        note_network(k, given);
-        if (!envs_if_granted(k->e, g.name) && guest_described(&g.record->is, &desc))
+
+        if (has_address)
             reserve(k, desc.vifs[0].mac, given);
+        for (unsigned i = 0; i < desc.n_vifs; i++)
+            keep_addresses_of(k, desc.vifs[i].mac);
     }
 }
 
@@ -134,8 +212,10 @@ static void look_at_switch(struct look *k, bool of_owner)
         if (p.learned || is_owners_mac(k, p.mac) != of_owner)
             continue;
 
-        if (!of_owner)
+        if (!of_owner) {
             reserve_mac(k, p.mac);
+            keep_addresses_of(k, p.mac);
+        }
         for (unsigned i = 0; i < p.n_ips; i++) {
             note_network(k, p.ips[i]);
             if (!of_owner)
@@ -193,7 +273,8 @@ static void order(struct look *k)
     }
 
     uint64_t hash = vi_bucket(o, sizeof *o);
-    if (hash == r->ordered && (!o->n || k->now - r->ordered_at < ORDER_EVERY))
+    bool filters = o->n || o->n_nodes;
+    if (hash == r->ordered && (!filters || k->now - r->ordered_at < ORDER_EVERY))
         return;
     if (!agent_env_reserve(host_agent(k->d), &k->e->def.id, o, on_ordered, k->d)) {
         r->ordered = hash;

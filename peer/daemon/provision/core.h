@@ -120,6 +120,7 @@ struct provision_spec {
     bool spread;      /* a rule keeps the guests on different hosts */
     bool on_lan;      /* the environment is an existing bridge */
     bool cluster;     /* see FACT_CLUSTER; the job finds that out */
+    bool keyed;       /* see FACT_KEYED; it counts only for a cluster */
     bool owners_seed; /* a grant has chosen the seed, or has all of its keys */
     char gateway[16]; /* no guest may get this address */
     unsigned n_rules; /* they only choose the hosts, and are neither sent nor stored */
@@ -148,8 +149,8 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
                        struct hv_description *out);
 /* A guest's IPv4 address, in the host's byte order. The spec must have a network. */
 uint32_t provision_address(const struct provision_spec *s, unsigned number);
-/* The one in a guest's record. False: it has none. */
-bool provision_given_address(const struct guest_record *g, uint8_t out[4]);
+/* Reads the one in a guest's record, and returns the length of its prefix. 0: it has none. */
+unsigned provision_given_address(const struct guest_record *g, uint8_t out[4]);
 /* The MAC of a guest's first network card. It follows from the environment and the number, so that
  * a guest which is made anew has the old one. */
 void provision_mac(const struct vi_id *env, unsigned number, uint8_t mac[6]);

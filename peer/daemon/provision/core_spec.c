@@ -285,6 +285,8 @@ static int describe(const struct provision_spec *s, const struct vi_id *job,
         (void)guest_add_fact(d->options, FACT_CRASH_ENDS);
     if (s->cluster)
         (void)guest_add_fact(d->options, FACT_CLUSTER);
+    if (s->cluster && s->keyed)
+        (void)guest_add_fact(d->options, FACT_KEYED);
     if (number == SINGLE)
         return guest_add_fact(d->options, FACT_SINGLE) ? 0 : VI_EFULL;
 
@@ -336,7 +338,8 @@ static size_t known_option(const char *at)
                                  VIRIDIAN,
                                  DRIVE,
                                  guest_fact_line(FACT_CRASH_ENDS),
-                                 guest_fact_line(FACT_CLUSTER)};
+                                 guest_fact_line(FACT_CLUSTER),
+                                 guest_fact_line(FACT_KEYED)};
     size_t n = strlen(GUEST_SOURCE);
 
     for (unsigned i = 0; i < ARRAY_SIZE(known); i++)

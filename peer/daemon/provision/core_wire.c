@@ -101,7 +101,8 @@ static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_
         F_BOOL(stored_job, is.spec.disc),
         F_OPTIONAL(F_BOOL(stored_job, is.spec.cluster),
             F_OPTIONAL(F_ANY(stored_job, is.spec.head_vcpus),
-                F_ANY(stored_job, is.spec.head_kb)))))));
+                F_ANY(stored_job, is.spec.head_kb),
+                F_OPTIONAL(F_BOOL(stored_job, is.spec.keyed))))))));
 
 static const struct codec spec_codec = CODEC(provision_spec, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(1),
@@ -117,7 +118,8 @@ static const struct codec spec_codec = CODEC(provision_spec, CODEC_UNBOUNDED, F_
         F_BOOL(provision_spec, crash_ends),
         F_BOOL(provision_spec, spread),
         F_BOOL(provision_spec, on_lan),
-        F_BOOL(provision_spec, owners_seed)),
+        F_BOOL(provision_spec, owners_seed),
+        F_BOOL(provision_spec, keyed)),
     F_NIL_IF(provision_spec, no_kernel, F_BYTES(provision_spec, kernel)),
     F_OR_NIL(provision_spec, has_ramdisk, F_BYTES(provision_spec, ramdisk)),
     F_LIST(provision_spec, disk, n_disks, F_BYTES(provision_spec, disk[0])),

@@ -360,6 +360,10 @@ static const struct env *environment(struct making *m, bool *fresh, int *err, ch
 /* Existing guests are compared with the order as it was given. */
 static void choose_seed(struct making *m, const struct env *e)
 {
+    struct provision_spec stored;
+    bool has_keyless_guests = provision_template(e, &stored) && stored.cloud && !stored.keyed;
+
+    m->spec.keyed = m->spec.cloud && !has_keyless_guests; /* their head would prove nothing */
     provision_judge_seed(e, &m->spec, m->seed.keys);
     if (!m->look && provision_use_owners_seed(e, &m->spec))
         objections_warn(&m->found,

@@ -68,15 +68,15 @@ static bool read_network(const struct hv_description *d, struct provision_spec *
            s->prefix >= 8 && s->prefix <= 28;
 }
 
-bool provision_given_address(const struct guest_record *g, uint8_t out[4])
+unsigned provision_given_address(const struct guest_record *g, uint8_t out[4])
 {
     struct hv_description d;
     struct provision_spec s;
     if (!guest_described(g, &d) || !read_network(&d, &s))
-        return false;
+        return 0;
 
     memcpy(out, s.net4, sizeof s.net4);
-    return true;
+    return s.prefix;
 }
 
 static const char *format(uint32_t a, char out[SEED_ADDRESS])
@@ -120,11 +120,22 @@ static void begin_part(FILE *out, const char *type, const char *name)
             type, name);
 }
 
+/* An environment's id is random, and no guest or LAN sees more than four of its bytes. So every
+ * host of the environment can derive the key, and nobody on its Ethernet can. */
+static void write_key(FILE *out, const struct hv_description *d)
+{
+    struct vi_id key;
+
+    vi_id_hash(&key, "violin cluster's key", d->vifs[0].environment.b, VI_ID_SIZE, NULL, 0);
+    fprintf(out, "KEY=%s\n", guest_has_fact(d->options, FACT_KEYED) ? ID_TEXT_OF(&key) : "");
+}
+
 static void write_cluster(FILE *out, const struct hv_description *d, const struct provision_spec *s)
 {
     fputs("Content-Type: multipart/mixed; boundary=\"" BOUNDARY "\"\nMIME-Version: 1.0\n", out);
     begin_part(out, "cloud-boothook", "violin-cluster");
     write_names(out, d, s);
+    write_key(out, d);
     fprintf(out, "ADDRESS=%u.%u.%u.%u/%u\n%s", s->net4[0], s->net4[1], s->net4[2], s->net4[3],
             s->prefix, seed_cluster_script);
     begin_part(out, "x-shellscript", "violin-report");

@@ -140,23 +140,42 @@ int agent_env_end(struct agent *a, const struct vi_id *id, bool remove_bridge, c
     }
     agent_bridge_name(id, bridge);
     if (remove_bridge)
-        (void)agent_reserve_set(bridge, NULL, &(struct agent_links){0}, why, why_size);
+        (void)agent_reserve_set(bridge, NULL, &(struct agent_links){0}, 0, why, why_size);
     return remove_bridge ? agent_bridge_remove(bridge, why, why_size) : 0;
 }
 
-static bool is_filtered(struct agent *a, const struct agent_reserved *r, const struct agent_link *l)
+/* An emulated interface has `-emu` behind its name, and a renamed one is known by its device. */
+static bool is_first_port(const struct agent_link *l, uint32_t domid)
+{
+    char name[sizeof l->device], device[sizeof l->device];
+
+    snprintf(name, sizeof name, "vif%u.0", domid);
+    snprintf(device, sizeof device, "vif-%u-0", domid);
+    return !strncmp(l->name, name, strlen(name)) || !strcmp(l->device, device);
+}
+
+enum port_filter { FILTER_NONE, FILTER_ADDRESSES, FILTER_RANGES_TOO };
+
+/* The ranges hold for a node's first interface, since a head's second one has a LAN's address. */
+static enum port_filter filter_of(struct agent *a, const struct agent_reserved *r,
+                                  const struct agent_link *l)
 {
     char first[AGENT_IFNAME];
 
-    for (const struct agent_guest *g = a->guests; r->n && g < a->guests + a->n_guests; g++) {
+    for (const struct agent_guest *g = a->guests; g < a->guests + a->n_guests; g++) {
         agent_vif_name(a, g, 0, first);
         if (agent_port_domid(l) != g->domid && strcmp(l->name, first) != 0)
             continue;
-        for (unsigned i = 0; i < r->n_guests; i++)
-            if (r->domid[i] == g->domid)
-                return true;
+
+        bool is_first = !strcmp(l->name, first) || is_first_port(l, g->domid);
+        for (unsigned i = 0; i < r->n_guests; i++) {
+            if (r->domid[i] == g->domid && i < r->n_nodes && is_first)
+                return FILTER_RANGES_TOO;
+            if (r->domid[i] == g->domid && r->n)
+                return FILTER_ADDRESSES;
+        }
     }
-    return false;
+    return FILTER_NONE;
 }
 
 int agent_env_filter(struct agent *a, const struct agent_request *q, char *why, size_t why_size)
@@ -164,21 +183,28 @@ int agent_env_filter(struct agent *a, const struct agent_request *q, char *why, 
     struct agent_env *e = agent_env_find(a, &q->uuid);
     uint64_t hash = vi_bucket(&q->reserved, sizeof q->reserved);
     struct agent_links ports = {0};
-    unsigned n = 0;
+    unsigned n = 0, n_of_nodes = 0;
 
     if (!e || agent_links_read(&ports)) {
         agent_links_free(&ports);
         return e ? VI_EAGAIN : VI_ENOTFOUND;
     }
-    for (const struct agent_link *l = ports.link; l < ports.link + ports.n; l++)
-        if (is_filtered(a, &q->reserved, l)) {
-            hash += vi_bucket(&l->index, sizeof l->index);
-            ports.link[n++] = *l;
-        }
+    for (const struct agent_link *l = ports.link; l < ports.link + ports.n; l++) {
+        const struct agent_link port = *l;
+        enum port_filter filter = filter_of(a, &q->reserved, &port);
+        if (filter == FILTER_NONE)
+            continue;
+
+        unsigned place = filter == FILTER_RANGES_TOO ? n_of_nodes++ : n;
+        ports.link[n++] = ports.link[place];
+        ports.link[place] = port;
+        hash += vi_bucket(&port.index, sizeof port.index);
+    }
     ports.n = n;
 
     bool stands = hash == e->filtered && (!n || agent_reserve_stands(e->bridge));
-    int err = stands ? 0 : agent_reserve_set(e->bridge, &q->reserved, &ports, why, why_size);
+    int err =
+        stands ? 0 : agent_reserve_set(e->bridge, &q->reserved, &ports, n_of_nodes, why, why_size);
     e->filtered = err ? 0 : hash;
     agent_links_free(&ports);
     return err;

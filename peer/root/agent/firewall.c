@@ -220,6 +220,7 @@ void agent_guard_remove(const char *bridge)
 
 #define RESERVED_TABLE "%s-reserved"
 #define CHECK          "reserved-addresses" /* no port can have so long a name */
+#define CHECK_NODE     "addresses-of-no-node"
 #define TABLE_NAME     32
 #define KEYS_MOST      1024 /* in one message, since an attribute holds at most 64 KiB */
 
@@ -420,8 +421,32 @@ static void add_claim(struct batch *b, const char *table, const struct claim *c)
     end_rule(b, &r, NULL);
 }
 
+static void add_range(struct batch *b, const char *table, const struct claim *c,
+                      const struct agent_range *range)
+{
+    struct rule r = begin_rule(b, table, CHECK_NODE);
+
+    load_meta(&r, NFT_META_PROTOCOL);
+    must_equal(&r, &(uint16_t){htons(c->protocol)}, 2);
+    load_bytes(&r, c->base, c->at, ip4.len);
+    must_compare(&r, NFT_CMP_GTE, range->first, ip4.len);
+    must_compare(&r, NFT_CMP_LTE, range->last, ip4.len);
+    end_rule(b, &r, NULL);
+}
+
+static void add_node_chain(struct batch *b, const char *table, const struct agent_reserved *r)
+{
+    add_chain(b, table, CHECK_NODE, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(claims); i++)
+        for (unsigned k = 0; claims[i].set == &ip4 && k < r->n_ranges; k++)
+            add_range(b, table, &claims[i], &r->range[k]);
+
+    struct rule jump = begin_rule(b, table, CHECK_NODE);
+    end_rule(b, &jump, CHECK);
+}
+
 static void add_filter(struct batch *b, const char *table, const struct agent_reserved *r,
-                       const struct agent_links *ports)
+                       const struct agent_links *ports, unsigned n_of_nodes)
 {
     add_table(b, NFT_MSG_NEWTABLE, table);
     add_reserved(b, table, &macs, r);
@@ -430,16 +455,18 @@ static void add_filter(struct batch *b, const char *table, const struct agent_re
     add_chain(b, table, CHECK, NULL);
     for (size_t i = 0; i < ARRAY_SIZE(claims); i++)
         add_claim(b, table, &claims[i]);
+    add_node_chain(b, table, r);
 
     for (const struct agent_link *l = ports->link; l < ports->link + ports->n; l++) {
         add_chain(b, table, l->name, INGRESS(l->name, NF_ACCEPT));
         struct rule jump = begin_rule(b, table, l->name);
-        end_rule(b, &jump, CHECK);
+        end_rule(b, &jump, l < ports->link + n_of_nodes ? CHECK_NODE : CHECK);
     }
 }
 
 int agent_reserve_set(const char *bridge, const struct agent_reserved *r,
-                      const struct agent_links *ports, char *why, size_t why_size)
+                      const struct agent_links *ports, unsigned n_of_nodes, char *why,
+                      size_t why_size)
 {
     char table[TABLE_NAME];
     struct batch b;
@@ -453,7 +480,7 @@ int agent_reserve_set(const char *bridge, const struct agent_reserved *r,
     add_table(&b, NFT_MSG_NEWTABLE, table);
     add_table(&b, NFT_MSG_DELTABLE, table);
     if (ports->n)
-        add_filter(&b, table, r, ports);
+        add_filter(&b, table, r, ports, n_of_nodes);
 
     int err = ask(&b, end(&b), NULL);
     if (!err || !ports->n)

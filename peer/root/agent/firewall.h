@@ -26,9 +26,11 @@ void agent_guard_remove(const char *bridge);
 
 /* A second table, BRIDGE-reserved, drops what these ports send with one of r's addresses. It is
  * replaced in one transaction, and removed if there are no ports. Returns 0, VI_EAGAIN if a port
- * has just gone, or VI_EIO with a sentence in why. */
+ * has just gone, or VI_EIO with a sentence in why. The first n_of_nodes ports are also kept from
+ * r's ranges. */
 int agent_reserve_set(const char *bridge, const struct agent_reserved *r,
-                      const struct agent_links *ports, char *why, size_t why_size);
+                      const struct agent_links *ports, unsigned n_of_nodes, char *why,
+                      size_t why_size);
 bool agent_reserve_stands(const char *bridge);
 
 /* Keeps owners' guests from the host on all other bridges. The host and the operator's guests may
