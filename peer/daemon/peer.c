@@ -19,6 +19,7 @@
 #include "peer/base/log.h"
 #include "peer/daemon/convert/convert.h"
 #include "peer/daemon/gains/gains.h"
+#include "peer/daemon/host/primaries.h"
 #include "peer/daemon/queue/queue.h"
 #include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/methods.h"
@@ -95,6 +96,7 @@ static void turn(struct daemon *d)
         host_guests_turn(d, now);
         handover_disks_turn(d, now);
         host_disks_turn(d, now);
+        host_primaries_turn(d, now);
         host_room_turn(d, now);
         disks_growth_turn(d, now, protect_has_standby);
         disks_attach_turn(d);
@@ -373,6 +375,7 @@ static void free_all(struct daemon *d)
     images_end(d);
     free(d->disk_orders);
     verify_free(d);
+    host_primaries_free(d);
     host_disks_free(d);
     envmove_free(d);
     free(d->gains);

@@ -15,6 +15,7 @@
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/gains/gains.h"
+#include "peer/daemon/host/primaries.h"
 #include "peer/daemon/methods.h"
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/protect/protect.h"
@@ -102,6 +103,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_IMAGE_SEND: return images_send(d, from, body, len);
     case CALL_IMAGE_LACKS: return images_lacks(d, body, len, out);
     case CALL_DISK_LACKS: return handover_disk_lacks(d, body, len, out);
+    case CALL_PRIMARIES: return host_primaries_answer(d, from, body, len, out);
     case CALL_DISK_COPY: return disks_copy_answer(d, body, len, out);
     case CALL_ENVMOVE: return envmove_answer_peer(d, from, body, len, out);
     case CALL_TURNS: return queue_message(d, from, body, len);
@@ -203,6 +205,7 @@ static void member(struct daemon *d, const struct gossip_effect *fx)
 {
     federation_member_changed(d);
     sleep_member(d, fx);
+    host_primaries_member(d, fx);
     ethernet_member(d, &fx->id, fx->state);
     envs_participants_changed(d);
 }

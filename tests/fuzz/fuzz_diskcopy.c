@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/daemon/disks/copy_wire.h"
+#include "peer/daemon/host/primaries.h"
 #include "peer/daemon/snapshots/tally.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -25,6 +26,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             again.generation != c.generation)
             abort();
     }
+
+    struct primary_copies primaries;
+    if (decode_as(primary_copies, &primaries, exact, size) == 0 && primaries.n > DISKS_MAX)
+        abort();
 
     struct tally one, sum = {0};
     if (decode_as(tally, &one, exact, size) == 0)

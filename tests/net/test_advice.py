@@ -24,6 +24,7 @@ ELSEWHERE = {
     "edit": 'net/test_edits.py not warning("without its edit"',
     "federation": "operator/limit_cases.py the warning goes",
     "grant": "net/test_owners.py the warning ends",
+    "primary": "operator/off_cases.py the warnings end",
     "qemu": "net/test_owners.py no QEMU of an owner",
     "guarantee": "net/test_guarantees.py the warning ends",
     "oom": "net/test_growth.py a kill is an event and a warning",

@@ -1,8 +1,14 @@
 """Cases in which what is off must stay off. host1 to host3 are at home."""
+import os
+import time
+from pathlib import Path
+
 from burst_cases import reboot
+from command import Command
+from mishaps import lose_power
 from observe import domains_on
-from scripts import SMALL, case, create_on, create_with_xl, host_of, must
-from stage import clock, wait_for
+from scripts import SMALL, case, create_on, create_with_xl, ended, fail_with, host_of, must
+from stage import call, clock, wait_for
 from world import await_start
 
 
@@ -79,3 +85,70 @@ def a_boot_starts_a_node_that_its_hosts_shutdown_has_ended(world):
     clock.sleep(30)
 
     assert running_after_reboot(world, host) == ["e-1"]
+
+
+# ---- a disk is revived while its primary copy seems lost
+
+def warns_of_two_copies(host):
+    return any("two primary copies" in warning for warning in call(host.socket, "status", {})["warnings"])
+
+
+def node_leaves_a_stale_copy(world):
+    """Returns the disk's id. Its primary copy is on host2, and a stale one on host1."""
+    first, second, _ = world.home
+    create_on(world, first)
+    must(world, first, f"migrate e-1 {second.name}")
+    clock.sleep(10)
+    (disk,) = call(second.socket, "disk.list", {})["disks"]
+    # A copy's age is that of its record's file, which doesn't follow the virtual time.
+    for record in Path(second.dir).rglob(f"{disk['id']}.disk"):
+        os.utime(record, (time.time() - 60,) * 2)
+    return disk["id"]
+
+
+def revive_for_new_guest(world, disk):
+    first = world.home[0]
+    wait_for("it is revived", lambda: Command(first, f"disk revive {disk} --yes").end().ok, 120, 5)
+    bridge = call(first.socket, "env.show", {"name": "e"})["bridge"]
+    first.sim(f"create name=new memory=64 maxmem=128 vcpus=1 mac=00:16:3e:00:00:01 bridge={bridge} disk={disk}")
+    clock.sleep(15)
+
+
+@case
+def a_returning_host_leaves_a_revived_disks_guest_off(world):
+    """The revived copy has migrated meanwhile."""
+    first, second, third = world.home
+    disk = node_leaves_a_stale_copy(world)
+    lose_power(world, second)
+    revive_for_new_guest(world, disk)
+    must(world, first, f"migrate new {third.name}")
+
+    second.start()
+    await_start(second)
+    wait_for("both warn", lambda: warns_of_two_copies(second) and warns_of_two_copies(third), 60, 1)
+    assert running_on(second) == []
+    for words in "guest start e-1", "env start e":
+        fail_with(ended(world, Command(first, words)), f"{third.name} has a newer primary copy")
+    fail_with(ended(world, Command(first, f"migrate e-1 {first.name}")), "newer primary copy")
+    assert running_after_reboot(world, third) == ["new"]
+    assert running_on(second) == []
+
+    must(world, first, "guest start e-1 --yes")
+    assert running_on(second) == ["e-1"]
+    must(world, first, "guest stop e-1")
+    must(world, first, "guest remove e-1 --yes")
+    wait_for("the warnings end", lambda: not any(warns_of_two_copies(host) for host in world.home), 30, 1)
+    assert running_on(third) == ["new"]
+
+
+@case
+def hosts_warn_of_a_revived_disk_when_a_link_returns(world):
+    first, second, _ = world.home
+    disk = node_leaves_a_stale_copy(world)
+    pairs = [pair for other in world.lab.hosts if other is not second for pair in ((second, other), (other, second))]
+    world.lab.cut(pairs, True)
+    revive_for_new_guest(world, disk)
+
+    world.lab.cut(pairs, False)
+    wait_for("both warn", lambda: warns_of_two_copies(first) and warns_of_two_copies(second), 180, 1)
+    assert running_on(second) == ["e-1"] and running_after_reboot(world, second) == []

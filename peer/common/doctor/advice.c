@@ -85,6 +85,10 @@ static const struct advice all[] = {
     {"standby", false, "The guest's writes are as slow as its standby.",
      "Mend the standby's network or disk, or add a host with room, which then takes its place.",
      NULL},
+    {"primary", true, "The two copies drift apart, and the guest of the older one doesn't start.",
+     "`violin disk show DISK` lists both. Save what you need from one, and remove that and its "
+     "guest.",
+     NULL},
     {"verify", true,
      "One of the two copies is damaged. The guest reads wrong data now, or would after a failover "
      "or a migration.",

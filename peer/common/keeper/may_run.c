@@ -7,6 +7,7 @@ static enum run_verdict by_writers(const struct run_facts *f)
     switch (f->writers) {
     case WRITERS_UNKNOWN: return RUN_ASK_WRITERS;
     case WRITERS_OTHER: return RUN_OTHER_WRITER;
+    case WRITERS_SUPERSEDED: return RUN_SUPERSEDED;
     case WRITERS_SILENT: return f->vouched || f->takeover ? RUN_YES : RUN_HOST_SILENT;
     default: return RUN_YES;
     }
@@ -67,9 +68,10 @@ static const struct {
     [RUN_ASK_RECEIVERS] = {REASON_ASKING_HOSTS, "its receivers are asked whether it was recovered"},
     [RUN_ASK_OTHERS] = {REASON_ASKING_HOSTS, "the other hosts are asked whether they have it"},
     [RUN_ELSEWHERE] = {REASON_ELSEWHERE, "another host has it"},
-    [RUN_ASK_WRITERS] = {REASON_ASKING_HOSTS, "the other hosts are asked who has its shared disks"},
+    [RUN_ASK_WRITERS] = {REASON_ASKING_HOSTS, "the other hosts are asked who has its disks"},
     [RUN_HOST_SILENT] = {REASON_HOST_SILENT, "a host doesn't answer, and may use its shared disk"},
-    [RUN_OTHER_WRITER] = {REASON_DISK_IN_USE, "another guest has its shared disk"}};
+    [RUN_OTHER_WRITER] = {REASON_DISK_IN_USE, "another guest has its shared disk"},
+    [RUN_SUPERSEDED] = {REASON_DISK_IN_USE, "another host has a newer primary copy of its disk"}};
 
 const char *run_verdict_text(enum run_verdict v)
 {

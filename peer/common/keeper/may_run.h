@@ -13,7 +13,8 @@ enum run_writers {
     WRITERS_NONE, /* also if it has no such disk */
     WRITERS_UNKNOWN,
     WRITERS_SILENT, /* no host that answers, but one doesn't */
-    WRITERS_OTHER
+    WRITERS_OTHER,
+    WRITERS_SUPERSEDED /* another host has a newer primary copy of a disk that isn't shared */
 };
 
 struct run_facts {
@@ -47,7 +48,8 @@ enum run_verdict {
     RUN_ELSEWHERE,
     RUN_ASK_WRITERS, /* all else is well, and no other host has it */
     RUN_HOST_SILENT,
-    RUN_OTHER_WRITER
+    RUN_OTHER_WRITER,
+    RUN_SUPERSEDED
 };
 
 enum run_verdict may_run_here(const struct run_facts *f);

@@ -214,7 +214,7 @@ static void refuse(const struct step *s, enum run_verdict verdict, const char *w
     s->g->again = s->now + SILENT_AGAIN;
     if (needs_yes && (s->g->ordered || (is_made(s->g) && s->g->attended)))
         withdraw_order(s);
-    if (verdict != RUN_OTHER_WRITER || is_made(s->g))
+    if (verdict != RUN_SUPERSEDED && (verdict != RUN_OTHER_WRITER || is_made(s->g)))
         return;
 
     if (!s->g->ordered)
@@ -261,7 +261,7 @@ static bool may_run(const struct step *s)
         s->g->alone = 0;
     if (verdict == RUN_ELSEWHERE)
         leave_to_other(s, &other);
-    else if (verdict == RUN_HOST_SILENT || verdict == RUN_OTHER_WRITER)
+    else if (verdict == RUN_HOST_SILENT || verdict == RUN_OTHER_WRITER || verdict == RUN_SUPERSEDED)
         refuse(s, verdict, why);
     else if (verdict == RUN_RECOVERED)
         refuse(s, verdict, run_verdict_text(verdict));

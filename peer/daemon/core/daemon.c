@@ -246,6 +246,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_GUARANTEE] = "guarantee",
                                                [WARN_SLOW] = "standby",
                                                [WARN_DIFFERS] = "verify",
+                                               [WARN_PRIMARIES] = "primary",
                                                [WARN_SHORTAGE] = "shortage",
                                                [WARN_ROOM] = "room",
                                                [WARN_POOL] = "pool",

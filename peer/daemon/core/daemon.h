@@ -141,6 +141,7 @@ enum warning {
     WARN_GUARANTEE,  /* a guest lacks the memory or the weight that its operator gave it */
     WARN_SLOW,       /* a standby holds a guest's writes up */
     WARN_DIFFERS,    /* a disk differs from its standby copy */
+    WARN_PRIMARIES,  /* another host has a primary copy of a disk, too */
     WARN_SHORTAGE,   /* guests lack CPU, memory or bandwidth, and no migration relieves them */
     WARN_ROOM,       /* a file system that Violin writes to is full */
     WARN_POOL,       /* `disk-pool` fills up, or can't be used */

@@ -3,6 +3,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/host/primaries.h"
 #include "peer/daemon/provision/deleted.h"
 
 struct revival {
@@ -24,6 +25,7 @@ static void on_listed(void *arg, int err)
     }
     daemon_record(r->d, EVENT_OF_DISK, k->record.name, "disk %s is revived from its stale copy",
                   k->record.name);
+    host_primaries_revived(r->d);
 
     struct vi_writer *w = rpc_begin_map(r->call);
     disks_write(r->d, w, k);

@@ -92,15 +92,6 @@ static const char *shown_user(struct daemon *d, const struct vi_id *disk, char *
 
 /* ---- its state in words ---- */
 
-static bool move_of(struct daemon *d, const struct vi_id *disk, struct handover_view *v)
-{
-    for (unsigned pos = 0; handover_next(d->handovers, &pos, v);)
-        for (unsigned i = 0; !v->over && i < v->guest->n_disks; i++)
-            if (vi_id_equal(&v->guest->disks[i].id, disk))
-                return true;
-    return false;
-}
-
 /* How much of all the guest's disks is copied: ", 41 %". If the destination has an old copy to
  * build on, only the source knows how much is still missing. So the destination shows the bytes
  * that have come. */
@@ -190,7 +181,7 @@ static const char *with_new_name(const struct disk_info *k, char *out, size_t ca
 const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, size_t cap)
 {
     struct handover_view v;
-    bool moves = disk_kind_has_device(k->record.kind) && move_of(d, &k->record.id, &v);
+    bool moves = disk_kind_has_device(k->record.kind) && host_disk_handover(d, &k->record.id, &v);
     char far[32] = "";
     size_t at;
     if (k->missing && k->record.kind != DISK_ARRIVING) {

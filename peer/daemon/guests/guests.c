@@ -10,6 +10,7 @@
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/host/primaries.h"
 #include "peer/daemon/host/saved.h"
 #include "peer/daemon/shared/shared.h"
 #include "policy/survive/survive.h"
@@ -67,7 +68,11 @@ static enum run_writers writers(void *arg, const struct guest_record *g, char *w
             return WRITERS_OTHER;
         }
     }
-    return shared_start_poll(arg, &desc, why, cap);
+
+    const struct daemon *d = arg;
+    bool has_yes = keeper_find(d->keeper, &g->uuid)->vouched;
+    enum run_writers copies = has_yes ? WRITERS_NONE : host_primaries_poll(arg, &desc, why, cap);
+    return copies != WRITERS_NONE ? copies : shared_start_poll(arg, &desc, why, cap);
 }
 
 static bool restarts(void *arg)

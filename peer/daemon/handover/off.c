@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/handover/saved.h"
+#include "peer/daemon/host/primaries.h"
 #include "peer/daemon/host/saved.h"
 #include "xen/storage_id.h"
 
@@ -24,7 +25,9 @@ static const char *obstacle_in(struct daemon *d, const struct hv_description *de
     for (unsigned i = 0; i < desc->n_disks; i++)
         if (desc->disks[i].kind == HV_DISK_MOVABLE && host_disk_guest(d, &desc->disks[i].id))
             return "another guest uses one of its disks";
-    return NULL;
+
+    /* At its destination, its copy would count as the newer one. */
+    return host_is_superseded(d, desc, NULL, 0) ? run_verdict_text(RUN_SUPERSEDED) : NULL;
 }
 
 const char *handover_off_obstacle(struct daemon *d, const struct guest_record *g)

@@ -305,3 +305,12 @@ bool host_standby_lacks_snapshots(const struct disk_info *k)
 {
     return k && k->hold == DISK_HELD && (k->snapshots_kept < k->snapshots || k->qcow2_snapshots);
 }
+
+bool host_disk_handover(const struct daemon *d, const struct vi_id *disk, struct handover_view *v)
+{
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, v);)
+        for (unsigned i = 0; !v->over && i < v->guest->n_disks; i++)
+            if (vi_id_equal(&v->guest->disks[i].id, disk))
+                return true;
+    return false;
+}

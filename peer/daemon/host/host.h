@@ -355,6 +355,8 @@ const char *host_next_replicated(const struct daemon *d, unsigned *pos);
 uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but);
 /* Short for host_has_job() with JOBS_MOVING. Whoever begins a job asks host_job_admit(). */
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest);
+/* Finds the migration under way that the disk takes part in. */
+bool host_disk_handover(const struct daemon *d, const struct vi_id *disk, struct handover_view *v);
 /* The guests whose restore is about to end here, from *pos = 0 on; NULL is the end. */
 const struct hv_description *host_next_restored(const struct daemon *d, unsigned *pos);
 /* Does a backup or restore need this host, if only for its stream? */

@@ -69,6 +69,7 @@ struct host {
     uint64_t promised_kb; /* in the policy's last snapshot */
     STAILQ_HEAD(, waiting_start) starts;
     LIST_HEAD(, quiesce) quiesces;
+    LIST_HEAD(, primaries_peer) primaries;
     unsigned n_reboots;
     struct host_reboot reboots[HV_GUESTS_MAX];
     unsigned n_endings;

@@ -106,6 +106,7 @@ size_t call_size_max(unsigned method)
 {
     switch (method) {
     case CALL_TRIAL:
+    case CALL_PRIMARIES:
     case CALL_REMOTE: return CALL_LONG_MAX;
     default: return CALL_BODY_MAX;
     }

@@ -70,6 +70,7 @@ enum call_method {
     CALL_PROTECTION = 51,  /* how are your guests protected? (answers/protection_wire.h) */
     CALL_PROOFS = 52,      /* how can I prove that I see this guest's disks? (shared/wire.h) */
     CALL_WRITERS = 53,     /* has a guest of yours one of these shared disks? */
+    CALL_PRIMARIES = 58,   /* have you primary copies of these disks, too? (host/primaries.h) */
     CALL_GAIN = 59,        /* what has this environment's move gained? (gains/wire.h) */
     CALL_RECOVERY = 60,    /* have you originals of these recovered guests? (apart/claim.h) */
     CALL_REPLICA = 61,     /* a receiver's question to a source (replicas/wire.h) */

@@ -81,6 +81,7 @@ unsigned senders_of_call(unsigned method)
     case CALL_PROTECTION:
     case CALL_PROOFS:
     case CALL_WRITERS:
+    case CALL_PRIMARIES:
     case CALL_QUOTA: return SENDER_MEMBER;
     }
     return 0;

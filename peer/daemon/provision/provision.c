@@ -11,6 +11,7 @@
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/envs/receivers.h"
+#include "peer/daemon/host/primaries.h"
 #include "peer/daemon/host/saved.h"
 #include "peer/daemon/host/stopped.h"
 #include "peer/daemon/host/witness.h"
@@ -145,6 +146,11 @@ static int admit_want(void *arg, const struct vi_id *guest, enum guest_want want
     struct job_request r = job_for_guest(job_of_want(want, host_guest(d, guest) != NULL), guest);
     int err = host_job_admit(d, r, why, cap);
     struct guest_status s = guest_status(d->keeper, guest);
+    struct hv_description desc;
+
+    if (want == WANT_RUN && s.state == STATUS_OFF && s.kept &&
+        guest_described(&s.kept->is, &desc) && host_is_superseded(d, &desc, why, cap))
+        return VI_EREFUSED;
 
     /* The keeper leaves a guest alone while it migrates, and the command follows it afterwards. */
     if (!guest_is_in_transit(&s))
