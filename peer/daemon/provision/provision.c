@@ -139,6 +139,18 @@ static bool is_revoked(void *arg, const struct vi_id *host)
     return keyring_revoked(d->keyring, host);
 }
 
+/* A job repeats its order, so this also ends a start that waits for memory. */
+static int check_start(struct daemon *d, const struct guest_status *s, char *why, size_t cap)
+{
+    const struct guest_record *g = &s->kept->is;
+    struct hv_description desc;
+
+    if (s->state == STATUS_OFF && guest_described(g, &desc) &&
+        host_is_superseded(d, &desc, why, cap))
+        return VI_EREFUSED;
+    return envs_check_grant(visitor_granted_env(d, &g->uuid, g->name), 0, NULL, why, cap);
+}
+
 static int admit_want(void *arg, const struct vi_id *guest, enum guest_want want, char *why,
                       size_t cap)
 {
@@ -146,11 +158,9 @@ static int admit_want(void *arg, const struct vi_id *guest, enum guest_want want
     struct job_request r = job_for_guest(job_of_want(want, host_guest(d, guest) != NULL), guest);
     int err = host_job_admit(d, r, why, cap);
     struct guest_status s = guest_status(d->keeper, guest);
-    struct hv_description desc;
 
-    if (want == WANT_RUN && s.state == STATUS_OFF && s.kept &&
-        guest_described(&s.kept->is, &desc) && host_is_superseded(d, &desc, why, cap))
-        return VI_EREFUSED;
+    if (!err && want == WANT_RUN && s.kept)
+        err = check_start(d, &s, why, cap);
 
     /* The keeper leaves a guest alone while it migrates, and the command follows it afterwards. */
     if (!guest_is_in_transit(&s))
