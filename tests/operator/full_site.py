@@ -1,6 +1,7 @@
 """Jobs and other guests want all CPUs of the home, while one of its hosts shuts down or is drained.
 
 - No guest loses power, or holds up a drain, if another host has the memory for it and no rule keeps it.
+- A small guest that stays in a shutdown is saved, since its host has the time and the space for that.
 - No guest comes to that host meanwhile.
 - In mode `auto`, jobs that aren't parked soon stop sharing CPUs."""
 import collections
@@ -12,7 +13,7 @@ from observe import domains_on
 from plan import PLAN
 from shift import start
 from site_loss import await_end
-from stage import clock, wait_for
+from stage import call, clock, wait_for
 from turns import cpus_of, nodes_on
 from world import await_start, knows_all
 
@@ -103,6 +104,14 @@ class FullSite:
             assert has_left or may_stay, f"{guest.name} hasn't left {host.name} in its {what}"
             self.world.note(f"a guest {'leaves' if has_left else 'stays'} in a {what} of a full site")
 
+    def check_saved(self, host):
+        places = self.places()
+        stayed = [guest for guest in self.guests if guest.name not in places and guest.mib == SMALL_MIB]
+        for guest in stayed:
+            status = call(host.socket, "guest.show", {"guest": guest.name})["status"]
+            assert status["reason"] == "saved", f"{guest.name} has lost power in the shutdown of {host.name}: {status}"
+            self.world.note("a guest is saved in a shutdown of a full site")
+
     def take_turns(self, but):
         vcpus = {guest.name: guest.vcpus for guest in self.guests if guest.is_job}
         users = collections.defaultdict(list)
@@ -122,6 +131,7 @@ class FullSite:
     def shut_down(self, host, is_automatic):
         self.must(f"clear --within {self.dice.choice([2, 5])}m", host)
         self.check_left(host, "shutdown")
+        self.check_saved(host)
         self.check_afterwards(host, is_automatic)
 
         host.stop(seconds=90)
@@ -135,6 +145,11 @@ class FullSite:
         self.check_afterwards(host, is_automatic)
         self.must(f"undrain {host.name}")
 
+    def choose_host(self):
+        """Prefers the hosts of pinned guests, which can only be saved."""
+        places = self.places()
+        return self.dice.choice(self.world.home + 3 * [places[guest.name] for guest in self.guests if guest.is_pinned])
+
     def play(self, times):
         for turn in range(times):
             self.fill()
@@ -142,7 +157,7 @@ class FullSite:
                 self.must("mode --domain auto")
                 clock.sleep(NOTICED)
 
-            (self.drain if turn % 2 else self.shut_down)(self.dice.choice(self.world.home), is_automatic)
+            (self.drain if turn % 2 else self.shut_down)(self.choose_host(), is_automatic)
             self.must("mode --domain observe")
             self.remove_guests()
 
