@@ -112,9 +112,6 @@ def a_new_name_is_shown():
     browser.press("escape")
     h10.order("guest", "rename", "post", "mail")
     h10.order("migrate", "mail", "host2")
-    h2.sim("crash mail")
-    browser.shows("#issues", "(and 1 more guest has)")
-    h2.order("guest", "start", "mail")
     call(h2.socket, "guest.stop", {"guest": "mail"})
     browser.shows(row_of("mail") + " .state", "off")
     lists(*uuids)
@@ -251,6 +248,16 @@ def the_own_host_loses_guests():
     open_page()
     browser.shows("#issues", "host1 is back without")
     assert "anchor" in browser.text("#issues") and "anchor" not in names()
+
+
+@test
+def two_crashes_are_one_sentence():
+    """it names one guest, and counts the other"""
+    h2.order("guest", "start", "mail")
+    browser.shows(row_of("mail") + " .state", "runs")
+    for name in "db", "mail":
+        h2.sim(f"crash {name}")
+    browser.shows("#issues", "(and 1 more guest has)")
 
 
 @test

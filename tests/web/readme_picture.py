@@ -52,7 +52,7 @@ def main() -> None:
         lab.hosts[0].violin("image", "add", kernel)
 
         with contextlib.closing(Web(lab.hosts[0].conf)) as web, contextlib.closing(Browser()) as browser:
-            browser.window(1280, 804)
+            browser.window(1280, 840)
             browser.devtools("Emulation.setScrollbarsHidden", hidden=True)
             take_turns(lab)
             browser.open(web.url)
