@@ -2,6 +2,7 @@
  * again. No guest is taken below its guarantee. */
 #include "peer/base/array.h"
 #include "policy/host/internal.h"
+#include "policy/host/reclaim.h"
 
 /* The free memory may differ from the cushion by one in so many parts before balloons move. */
 #define PLAY 8
@@ -87,6 +88,13 @@ uint64_t policy_for_growth_kb(const struct policy *p, vi_time now, const struct 
 uint64_t policy_for_start_kb(const struct policy *p, vi_time now, const struct guest_state *g)
 {
     return vi_greater(policy_for_growth_kb(p, now, g), borrowed_unused_kb(p, now, g));
+}
+
+uint64_t policy_reclaimable_of(const struct policy *p, vi_time now, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+
+    return g && p->cfg.automatic ? policy_for_start_kb(p, now, g) : 0;
 }
 
 uint64_t policy_lendable_kb(const struct policy *p, vi_time now, const struct guest_state *g)

@@ -192,8 +192,10 @@ void turn_away_end(const struct turns *s, vi_time now, struct turn_job *j, bool 
     if (!a)
         return;
 
-    if (is_refused && a->chosen)
+    if (is_refused && a->chosen) {
         a->chosen->barred_until = now + BARRED_PERIODS * s->cfg.period;
+        a->chosen->has_refused = turn_line_is_up(s, now, &a->chosen->line);
+    }
     a->since = a->left_at = 0;
     a->chosen = NULL;
 }
@@ -259,6 +261,7 @@ bool turn_away_follow(struct turns *s, vi_time now, struct turn_job *j)
         j->answer =
             (struct turn_answer){.is = k->answer.is == ANSWER_NEVER ? ANSWER_WAITS : k->answer.is,
                                  .why = k->answer.why,
+                                 .reason = k->answer.reason,
                                  .domain = k->domain};
         j->why = k->answer.why;
         j->until_s = k->until_s;
@@ -276,6 +279,17 @@ bool turn_away_is_chosen(const struct turn_job *j)
 bool turn_away_is_leaving(const struct turn_job *j)
 {
     return j->away && j->away->left_at;
+}
+
+bool turn_away_has_refused(const struct turn_job *j, vi_time now)
+{
+    const struct turn_ask *k;
+
+    if (j->away)
+        EACH_ASK (j->away, k)
+            if (k->is_allowed && k->has_refused && now < k->barred_until)
+                return true;
+    return false;
 }
 
 enum turn_why turn_away_why(const struct turn_job *j)

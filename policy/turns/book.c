@@ -10,6 +10,7 @@
 #define DECISION_GAP  (20 * VI_MSEC)
 /* A job ends on all its hosts at once, but their reports don't come at once. */
 #define ENDING_TAKES (60 * VI_MSEC)
+#define NOTICED_PART 32 /* of a room's memory; guests grow and shrink by less all the time */
 
 _Static_assert(TURN_JOBS <= ID_INDEX_PLACES && TURN_HOSTS <= ID_INDEX_PLACES, "each has an index");
 
@@ -39,7 +40,7 @@ static struct turn_host *host_of(struct turn_book *b, const struct vi_id *id, un
     if (at == most)
         return NULL;
 
-    b->host[at] = (struct turn_host){.used = true, .id = *id};
+    b->host[at] = (struct turn_host){.used = true, .id = *id, .summary.id = *id};
     b->n_hosts += at == b->n_hosts;
     id_index_put(&b->hosts, at, id);
     return &b->host[at];
@@ -59,6 +60,8 @@ static void take_summary(struct turns *s, vi_time now, const struct place_host *
     struct turn_host *h = host_of(s->book, &p->id, TURN_IDLE_HOSTS);
 
     s->book->hosts_left_out += !h;
+    if (h)
+        h->summary = *p;
     if (!h || turn_line_is_up(s, now, &h->line))
         return;
 
@@ -96,6 +99,13 @@ static void refresh_hosts(struct turns *s, vi_time now)
     b->refreshed = now;
 }
 
+static void unsettle(const struct turns *s, vi_time now, struct turn_host *h)
+{
+    if (now >= h->settles_at || h->is.kb > h->former_kb)
+        h->former_kb = h->is.kb;
+    h->settles_at = now + s->cfg.period + VI_SEC;
+}
+
 static void take_room(struct turns *s, vi_time now, const struct vi_id *from,
                       const struct turn_msg *m)
 {
@@ -105,8 +115,12 @@ static void take_room(struct turns *s, vi_time now, const struct vi_id *from,
     if (news == TURN_OUTDATED)
         return;
 
-    if (was_silent)
+    if (was_silent) {
         h->deaf_until = 0;
+        h->reported_at = now + s->cfg.period;
+    }
+    if (m->room.kb < h->is.kb - h->is.kb / NOTICED_PART)
+        unsettle(s, now, h);
     set_room(h, now, m->room);
     if (news == TURN_NEWS || was_silent)
         note_news(s->book, now + ENDING_TAKES);
@@ -188,9 +202,15 @@ struct turn_spot *turn_spot_of(struct turn_job *j, struct turn_host *h, vi_time 
 static void inherit(const struct turns *s, vi_time now, struct turn_job *j, struct turn_spot *x,
                     const struct turn_msg *m)
 {
+    if (m->report.is_held && !j->saving.is_ordered) {
+        j->saving.is_ordered = true;
+        j->saving.since = now;
+        j->saving.wants_turn |= m->report.is_active;
+    }
     if (now - j->known_since > turn_lease(s))
         return;
 
+    j->saving.wants_turn |= m->report.is_active;
     j->used_s = fmax(j->used_s, m->times.used_s);
     j->waited_s = fmax(j->waited_s, m->times.waited_s);
     j->seen.used_s = fmax(j->seen.used_s, m->times.used_s);
@@ -227,6 +247,8 @@ static enum turn_news take_report(struct turns *s, vi_time now, struct turn_job 
         inherit(s, now, j, x, m);
     else if (m->report.failures > x->is.failures && j->is_planned)
         j->has_failed = true;
+    if (m->report.running < x->is.running || m->report.saved != x->is.saved)
+        unsettle(s, now, h);
     note_news(s->book, m->report.running < x->is.running ? now + ENDING_TAKES : now);
     x->is = m->report;
     return news;
@@ -285,8 +307,15 @@ static enum turn_news take_wish(struct turns *s, vi_time now, struct turn_job *j
     if ((had->kind != TURN_WISH_NONE && !is_same_asker) || !may_wish(s, j, from, domain, r->kind))
         return TURN_OUTDATED;
 
+    /* A start's wish can overtake the news of its estimate, and would be ranked by the last one. */
+    if (had->kind == TURN_WISH_NONE && r->kind != TURN_WISH_NONE && m->wish.run_time_s &&
+        m->wish.run_time_s != j->terms.run_time_s)
+        return TURN_OUTDATED;
+
     enum turn_news news = turn_line_hear(&j->wish_line, now, from, m);
-    if (news != TURN_OUTDATED && r->kind != TURN_WISH_NONE && !j->shape.is_active) {
+    j->has_lost_asker = false;
+    if (news != TURN_OUTDATED && r->kind != TURN_WISH_NONE && !j->shape.is_active &&
+        !j->shape.saved) {
         j->used_s = m->times.used_s;
         j->waited_s = fmax(j->waited_s, m->times.waited_s);
     }
@@ -375,7 +404,7 @@ static bool is_gone(const struct turns *s, vi_time now, const struct turn_job *j
     bool is_abroad = j->abroad.nodes && now - j->abroad_at < turn_lease(s);
 
     return !j->n_spots && j->wish.request.kind == TURN_WISH_NONE && turn_away_is_over(j) &&
-           !is_abroad;
+           !is_abroad && !j->has_lost_asker;
 }
 
 static void say_all(struct turns *s, vi_time now)
@@ -415,10 +444,15 @@ void turn_book_decide(struct turns *s, vi_time now)
         read_terms(s, b->order[i]);
         turn_job_update(s, now, b->order[i], passed_s);
     }
-    if (turns_knows_all(s, now))
-        turn_decide(s, now);
-    else
+    if (!turns_knows_all(s, now)) {
         turn_decide_by(b, s->represents_since + GRACE_PERIODS * s->cfg.period);
+        return;
+    }
+
+    for (unsigned i = 0; i < b->n_jobs; i++)
+        b->order[i]->class = turn_class_of(b->order[i], now);
+    turn_accounts_update(b, passed_s);
+    turn_decide(s, now);
 }
 
 void turn_decide_by(struct turn_book *b, vi_time when)

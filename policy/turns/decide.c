@@ -7,6 +7,7 @@
  * Visitors without equal turns *yield*: they come after all other jobs in both passes. */
 #include "policy/turns/internal.h"
 
+#include <limits.h>
 #include <math.h>
 #include <string.h>
 
@@ -19,8 +20,9 @@
 #define RUNNING_LOSS 0.3
 #define HANDOVER_S   0.5 /* of each node, beside its copy */
 #define HARM_ROUNDED 1e-6
-
-#define EACH_SPOT(j, x) for (x = (j)->spot; x < (j)->spot + (j)->n_spots; x++)
+/* In periods. */
+#define CROWDED_FOR 12 /* at least, before a job leaves CPUs that other guests want */
+#define FREE_FOR    12 /* before idle nodes get their memory back, which the next job might need */
 
 struct decision {
     struct turns *s;
@@ -33,50 +35,27 @@ struct decision {
     double cpu_s;        /* that they are expected to need */
     double first_end_s;  /* of those that have their turn */
     bool has_unparkable; /* so rank alone doesn't get a job its turn */
-    bool has_closed_hosts;
+    bool has_waiting, vacates;
+    double last_wait_s; /* the longest that a reservation has given */
 };
 
-/* ---- the order ---- */
-
-static bool holds_fast(const struct turn_job *j)
-{
-    return j->is_planned || (j->shape.is_active && !j->shape.may_be_parked);
-}
-
-static bool comes_before(const struct turn_job *a, const struct turn_job *b)
-{
-    if (turn_yields(a) != turn_yields(b))
-        return turn_yields(b);
-    return holds_fast(a) != holds_fast(b) ? holds_fast(a) : a->rank < b->rank;
-}
-
-/* Few jobs have changed places since the last decision, so this takes linear time. Equal ones stay
- * in the order in which they have come. */
-static void sort_jobs(struct turn_book *b)
-{
-    for (unsigned i = 0; i < b->n_jobs; i++) {
-        struct turn_job *j = b->order[i];
-        unsigned at = i;
-
-        j->rank = j->shape.is_active || turn_job_is_wished(j) ? turn_rank(j) : INFINITY;
-        for (; at > 0 && comes_before(j, b->order[at - 1]); at--)
-            b->order[at] = b->order[at - 1];
-        b->order[at] = j;
-    }
-}
+/* ---- what hosts have ---- */
 
 static void prepare_hosts(struct turn_book *b)
 {
     b->top_speed = b->widest = b->cpus = 0;
     memset(b->most_nodes, -1, sizeof b->most_nodes);
+    memset(b->most_alone, -1, sizeof b->most_alone);
+    b->n_reserved = b->n_reserved_holds = 0;
+    b->has_reserved_hosts = false;
 
     for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++) {
         h->ahead = h->behind = h->lenders = 0;
-        h->awaited_kb = 0;
+        h->awaited_kb = h->freeing_kb = 0;
         h->free_kb = (int64_t)h->is.kb;
         h->has_newcomer = false;
         h->last = NULL;
-        h->busy_s = h->closed_s = 0;
+        h->busy_s = h->reserved_s = 0;
         if (!h->is.takes_nodes)
             continue;
 
@@ -91,7 +70,7 @@ static void keep_planned_memory(const struct turn_job *j)
     const struct turn_spot *x;
 
     EACH_SPOT (j, x)
-        x->host->free_kb -= (int64_t)(vi_excess(x->part.gets, x->is.running) * j->shape.node_kb);
+        x->host->free_kb -= turn_planned_kb(j, x);
 }
 
 static void count_what_jobs_have(struct turn_book *b)
@@ -103,30 +82,18 @@ static void count_what_jobs_have(struct turn_book *b)
 
         keep_planned_memory(j);
         EACH_SPOT (j, x) {
-            x->host->free_kb -= (int64_t)x->is.kb;
+            int64_t kb = (int64_t)(x->is.kb + x->is.saved_kb);
+
+            if (!j->saving.is_ordered)
+                x->host->free_kb -= kb;
+            else if (!turn_is_saved(j))
+                x->host->freeing_kb += kb;
             x->host->behind += j->has_turn ? turn_claim_at(j, x) : 0;
         }
     }
 }
 
 /* ---- claims ---- */
-
-/* Sets the hosts' `promised` for the job at `position`, if it has a CPU share. The jobs ahead of it
- * from the same home use that share up first. */
-static void count_share(struct turn_book *b, unsigned position)
-{
-    const struct turn_job *j = b->order[position];
-    const struct turn_spot *x;
-    if (!turn_has_share(j))
-        return;
-
-    for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++)
-        h->promised = (int)(j->terms.promised_part * h->most_cpus);
-    for (unsigned i = 0; i < position; i++)
-        if (b->order[i]->has_turn && vi_id_equal(&b->order[i]->is.home, &j->is.home))
-            EACH_SPOT (b->order[i], x)
-                x->host->promised -= turn_claim_at(b->order[i], x);
-}
 
 static void claim(struct decision *d, bool is_newcomer)
 {
@@ -135,6 +102,7 @@ static void claim(struct decision *d, bool is_newcomer)
 
     j->has_turn = true;
     j->why = TURN_WHY_NONE;
+    j->hindrance = (struct turn_hindrance){0};
     j->until_s = turn_left_s(j);
     EACH_SPOT (j, x) {
         if (!turn_claim_at(j, x))
@@ -146,63 +114,6 @@ static void claim(struct decision *d, bool is_newcomer)
         x->host->last = j;
     }
     d->first_end_s = fmin(d->first_end_s, j->until_s);
-}
-
-/* Only other jobs park a job. One that has run may go on beside ordinary guests that have grown,
- * or they would park and resume it all the time. Within its CPU share, a visitor runs beside the
- * jobs ahead, and Xen's weights divide the host. */
-static bool are_left(const struct turn_job *j, const struct turn_host *h, int vcpus, bool had_turn)
-{
-    int cpus = had_turn && !h->has_newcomer ? (int)h->most_cpus : turn_cpus_for(j, h);
-
-    return !vcpus || !h->ahead || h->ahead + vcpus <= cpus ||
-           (turn_has_share(j) && vcpus <= h->promised);
-}
-
-static bool is_left_to(const struct turn_job *j, const struct turn_spot *x, bool had_turn)
-{
-    return !x->is.running || are_left(j, x->host, (int)x->is.vcpus, had_turn);
-}
-
-/* Returns whether a job that yields has lost CPUs of its turn, or of its plan, to those ahead. */
-static bool is_displaced(const struct turn_job *j)
-{
-    const struct turn_spot *x;
-
-    EACH_SPOT (j, x)
-        if (turn_yields(j) && !are_left(j, x->host, turn_claim_at(j, x), j->has_turn))
-            return true;
-    return false;
-}
-
-/* False: the job's `parked_for` and `until_s` say who is in its way. */
-static bool has_its_cpus(struct turn_job *j)
-{
-    const struct turn_spot *x;
-    bool has_all = true;
-
-    j->until_s = 0;
-    EACH_SPOT (j, x) {
-        if (is_left_to(j, x, j->has_turn))
-            continue;
-        if (has_all || x->host->busy_s > j->until_s) {
-            j->until_s = x->host->busy_s;
-            j->parked_for = x->host->last->env;
-        }
-        has_all = false;
-    }
-    return has_all;
-}
-
-static void wait_in_place(struct turn_job *j)
-{
-    const struct turn_spot *x;
-
-    j->has_turn = false;
-    j->why = TURN_WHY_JOBS;
-    EACH_SPOT (j, x)
-        if (!is_left_to(j, x, false))
-            x->host->busy_s = j->until_s + turn_left_s(j);
 }
 
 /* ---- looking for a place ---- */
@@ -219,12 +130,29 @@ static double rearranging_s(const struct turn_book *b, const struct turn_job *j)
 
 static void take_picks(struct decision *d)
 {
+    const struct turn_spot *x;
     if (!turn_plan_begin(d->b, d->now, d->j))
         return;
 
     turn_away_end(d->s, d->now, d->j, false);
     keep_planned_memory(d->j);
+    EACH_SPOT (d->j, x)
+        if (x->part.gets > x->part.had)
+            turn_backfill(d->j, x->host, turn_claim_at(d->j, x), turn_planned_kb(d->j, x));
     claim(d, true);
+}
+
+/* Returns whether the job, with so many vCPUs, may park the jobs that are in the way of the hosts'
+ * `picks`. Otherwise it waits for their end, or until its wait outweighs the CPUs left idle. */
+static bool may_park_others(struct decision *d, unsigned vcpus)
+{
+    const struct turn_job *wasted = turn_wasted_by(d->b, d->position, vcpus);
+
+    if (wasted) {
+        d->j->why = TURN_WHY_WASTE;
+        d->j->until_s = turn_left_s(wasted);
+    }
+    return !wasted;
 }
 
 /* Stopped nodes only take their disks along. Those that can't fit anywhere start where they are, or
@@ -242,10 +170,29 @@ static bool fit_stopped_nodes(struct decision *d, struct turn_quote *out)
     return may_move && turn_fit(d->b, d->position, out);
 }
 
-static bool fit(struct decision *d, struct turn_quote *out)
+static bool fit_by_rank(struct decision *d, struct turn_quote *out)
 {
     return turn_job_starts_nodes(d->j) ? fit_stopped_nodes(d, out)
                                        : turn_fit(d->b, d->position, out);
+}
+
+static bool fit(struct decision *d, struct turn_quote *out)
+{
+    return fit_by_rank(d, out) && (out->harm <= 0 || may_park_others(d, d->j->shape.vcpus));
+}
+
+static bool fits_with_their_memory(void *decision)
+{
+    struct turn_quote unused;
+
+    return fit_by_rank(decision, &unused);
+}
+
+/* Returns whether the job lacks only memory, and gets a place in the hosts' `picks` by saving. */
+static bool fit_by_saving(struct decision *d)
+{
+    return d->j->why == TURN_WHY_MEMORY && d->j->wish.is_firm &&
+           turn_save_others(d->s, d->now, d->position, fits_with_their_memory, d);
 }
 
 /* Until the jobs so far make room. 0: not known. */
@@ -254,6 +201,19 @@ static double waiting_s(const struct decision *d)
     bool waits_for_jobs = isfinite(d->first_end_s) && !d->j->never && d->j->why != TURN_WHY_GUESTS;
 
     return waits_for_jobs ? fmax(d->first_end_s, d->cpu_s / fmax(d->b->cpus, 1)) : 0;
+}
+
+/* Gives a job that waits its reservation. Those far behind only get a rough `until_s`. */
+static void reserve(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    if (j->why == TURN_WHY_WASTE && j->until_s > 0)
+        return;
+
+    j->until_s = fmax(waiting_s(d), d->b->n_reserved < TURN_RESERVED ? 0 : d->last_wait_s);
+    turn_reserve(d->b, d->position, !d->has_unparkable);
+    d->last_wait_s = fmax(d->last_wait_s, j->until_s);
+    d->has_waiting |= !j->hindrance.is_stuck;
 }
 
 static bool is_ideal(const struct decision *d, const struct turn_quote *q)
@@ -279,66 +239,123 @@ static void take_best_place(struct decision *d, double cost, double loss)
     else if (turn_job_starts_nodes(j) && waiting_s(d) > 0) /* their disks may take longer */
         cost = turn_cost(d->b, j, &ideal, turn_expected_s(waiting_s(d)));
 
-    bool may_gain_abroad = !(is_better && is_ideal(d, &here)) &&
+    bool may_gain_abroad = !j->saving.is_ordered && !(is_better && is_ideal(d, &here)) &&
                            turn_cost(d->b, j, &ideal, turn_away_least_s(d->s, j)) < cost;
     if (!may_gain_abroad)
         turn_away_end(d->s, d->now, j, false);
     else if (!turn_away_ask(d->s, d->now, j) || turn_away_choose(d->s, d->now, j, cost))
         return;
 
-    if (is_better)
+    if (is_better || (!fits && !j->shape.running && fit_by_saving(d)))
         take_picks(d);
 }
 
-/* What its hosts' speed and other guests cost it, after `wait_s`. */
-static double staying_cost(const struct decision *d, double wait_s)
+/* Returns how many times its CPUs the job and the other guests want on its most crowded host. */
+static double crowding_of(const struct turn_job *j, bool has_cpus)
 {
-    const struct turn_job *j = d->j;
-    struct turn_quote q = {.hosts = j->shape.hosts};
     const struct turn_spot *x;
     double crowding = 1;
 
     EACH_SPOT (j, x) {
-        if (!x->is.running)
-            continue;
+        int wanted = (int)x->is.vcpus + (has_cpus ? x->host->ahead : 0);
 
-        int wanted = (int)x->is.vcpus + (wait_s > 0 ? 0 : x->host->ahead);
-        turn_quote_host(&q, x->host, wanted + (wait_s > 0 ? 0 : x->host->behind));
-        crowding = fmax(crowding, wanted / fmax(turn_cpus_for(j, x->host), 0.1));
+        if (x->is.running)
+            crowding = fmax(crowding, wanted / fmax(turn_cpus_for(j, x->host), 0.1));
     }
-    return turn_cost(d->b, j, &q, turn_expected_s(wait_s + (crowding - 1) * turn_left_s(j)));
+    return crowding;
+}
+
+/* Returns what its wait, its hosts' speed and other guests cost the job where it is. */
+static double staying_cost(const struct decision *d, bool has_cpus)
+{
+    const struct turn_job *j = d->j;
+    struct turn_quote q = {.hosts = j->shape.hosts};
+    double lost_s = (crowding_of(j, has_cpus) - 1) * turn_left_s(j);
+    const struct turn_spot *x;
+
+    EACH_SPOT (j, x)
+        if (x->is.running)
+            turn_quote_host(&q, x->host,
+                            (int)x->is.vcpus + (has_cpus ? x->host->ahead + x->host->behind : 0));
+    return turn_cost(d->b, j, &q, turn_expected_s(lost_s + (has_cpus ? 0 : j->until_s)));
+}
+
+/* Returns whether a job that has its CPUs may migrate now. A load of other guests says little of
+ * the future until it has lasted as long as the copy would. */
+static bool may_leave_cpus(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    vi_time lasting = (vi_time)vi_greater((uint64_t)(CROWDED_FOR * d->s->cfg.period),
+                                          j->shape.copy_s * (uint64_t)VI_SEC);
+
+    if (crowding_of(j, true) <= 1)
+        j->crowded_since = 0;
+    else if (!j->crowded_since)
+        j->crowded_since = d->now;
+
+    if (j->crowded_since && d->now - j->crowded_since < lasting)
+        return false;
+    return !j->moved_at || d->now - j->moved_at >= d->s->cfg.cooldown;
 }
 
 static void look_for_better_place(struct decision *d, bool has_cpus)
 {
     struct turn_job *j = d->j;
     struct turn_quote ideal = turn_ideal(d->b, j);
-    double cost = (1 - WORTH_MOVING) * staying_cost(d, has_cpus ? 0 : j->until_s);
+    double cost = (has_cpus ? 1 - WORTH_MOVING : 1) * staying_cost(d, has_cpus);
     double loss = has_cpus ? RUNNING_LOSS : 1;
     bool may_pay = turn_cost(d->b, j, &ideal, loss * (j->shape.copy_s + HANDOVER_S)) < cost;
+    bool may_move = !has_cpus || may_leave_cpus(d);
 
-    if (!j->shape.is_movable || d->now < j->stays_until || !may_pay) {
+    if (!j->shape.is_movable || d->now < j->stays_until || !may_pay || !may_move) {
         turn_away_end(d->s, d->now, j, false);
         return;
     }
     if (has_cpus && d->now < j->looks_at)
         return; /* or each decision would look at all hosts for each job */
 
+    const enum turn_why why = j->why;
+    const double until_s = j->until_s;
     j->looks_at = d->now + d->s->cfg.period;
+    j->shuns_left = has_cpus && d->now - j->moved_at < d->s->cfg.no_return;
     take_best_place(d, cost, loss);
+    j->shuns_left = false;
+    if (!j->is_planned) { /* it waits for its own hosts */
+        j->why = why;
+        j->until_s = until_s;
+    }
 }
 
 /* ---- the first pass ---- */
 
 static void answer(struct turn_job *j, enum turn_answer_kind is)
 {
-    j->answer = (struct turn_answer){.is = is, .why = j->why};
+    j->answer = (struct turn_answer){.is = is, .why = j->why, .reason = j->hindrance.reason};
+}
+
+/* Returns whether the jobs ahead have left the job its CPUs, and it may take them from the rest. */
+static bool may_run_in_place(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    const struct turn_spot *x;
+    bool parks_others = false;
+    if (!turn_has_its_cpus(j))
+        return false;
+
+    EACH_SPOT (j, x)
+        parks_others |= x->is.running && x->host->behind &&
+                        x->host->ahead + x->host->behind + (int)x->is.vcpus > (int)x->host->is.cpus;
+    if (j->has_turn || !parks_others)
+        return true;
+
+    turn_pick_own(d->b, j);
+    return may_park_others(d, j->shape.vcpus);
 }
 
 static void go_on_or_wait(struct decision *d)
 {
     struct turn_job *j = d->j;
-    bool had_turn = j->has_turn, has_cpus = !j->shape.may_be_parked || has_its_cpus(j);
+    bool had_turn = j->has_turn, has_cpus = !j->shape.may_be_parked || may_run_in_place(d);
     bool is_going = turn_away_follow(d->s, d->now, j);
 
     d->has_unparkable |= !j->shape.may_be_parked;
@@ -352,11 +369,128 @@ static void go_on_or_wait(struct decision *d)
     else if (!j->is_planned && has_cpus)
         claim(d, !had_turn);
     else if (!j->is_planned)
-        wait_in_place(j);
+        turn_wait_in_place(j);
 
     /* Further nodes of a job that has its turn just join it. */
     answer(j, j->wish.request.kind == TURN_WISH_MOVE ? ANSWER_WAITS : ANSWER_PLACED);
 }
+
+/* ---- saved jobs ---- */
+
+static bool fits_in_place(void *decision)
+{
+    const struct decision *d = decision;
+
+    turn_pick_own(d->b, d->j);
+    return !turn_why_not_restored(d->j);
+}
+
+/* Keeps the memory for a saved job, and has it restored once no other job's nodes are in it. */
+static void take_memory(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    const struct turn_spot *x;
+
+    EACH_SPOT (j, x) {
+        int64_t kb = (int64_t)(x->is.kb + x->is.saved_kb);
+
+        x->host->free_kb -= kb;
+        x->host->freeing_kb -= turn_is_saved(j) ? 0 : kb;
+        turn_backfill(j, x->host, (int)x->is.vcpus, kb);
+    }
+    if (turn_lacks_freed_memory(j))
+        j->why = TURN_WHY_SAVING;
+    else
+        turn_restore(d->now, j);
+}
+
+/* Returns whether all hosts of a saved job are heard. Otherwise some nodes would run without the
+ * rest, or be restored into memory that another job has. */
+static bool are_hosts_heard(const struct decision *d)
+{
+    const struct turn_spot *x;
+
+    EACH_SPOT (d->j, x)
+        if (x->is.running && d->now < x->host->reported_at)
+            return false;
+    return !d->j->has_lost_host;
+}
+
+/* Idle nodes can't ask for a turn. So they come back when no job has wanted their memory lately. */
+static void restore_idle_nodes(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    bool fits = !d->has_waiting && are_hosts_heard(d) && !turn_why_not_restored(j);
+
+    j->why = TURN_WHY_IDLE;
+    j->until_s = 0;
+    j->saving.fits_since = !fits ? 0 : j->saving.fits_since ? j->saving.fits_since : d->now;
+    if (fits && d->now - j->saving.fits_since >= FREE_FOR * d->s->cfg.period)
+        take_memory(d);
+}
+
+static void restore_or_wait(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    if (!are_hosts_heard(d)) {
+        j->has_turn = false;
+        j->why = TURN_WHY_GUESTS;
+        j->until_s = 0;
+        return;
+    }
+
+    bool had_turn = j->has_turn, has_cpus = may_run_in_place(d);
+    if (has_cpus)
+        j->why = turn_why_not_restored(j);
+    if (has_cpus && (!j->why || (j->why == TURN_WHY_MEMORY &&
+                                 turn_save_others(d->s, d->now, d->position, fits_in_place, d)))) {
+        claim(d, !had_turn);
+        take_memory(d);
+        return;
+    }
+
+    j->has_turn = false;
+    if (!j->why)
+        j->why = TURN_WHY_JOBS;
+    if (j->shape.is_movable && j->why != TURN_WHY_WASTE && d->b->n_reserved < TURN_RESERVED)
+        j->until_s = fmin(turn_forecast_s(d->b, d->position, false), TURN_RUN_TIME_MAX);
+    look_for_better_place(d, false);
+    if (!j->is_planned)
+        reserve(d);
+}
+
+/* A start that names saved nodes asks for their turn. Once they run, it is described anew. */
+static void hold_start_of_saved_nodes(struct turn_job *j)
+{
+    j->ran_at_wish = UINT_MAX;
+    answer(j, ANSWER_WAITS);
+    if (!j->saving.is_ordered)
+        j->answer.why = TURN_WHY_RESTORING;
+}
+
+/* Lets a plan wait while its memory is being freed, and then until its hosts have noticed that. */
+static void await_memory(struct decision *d)
+{
+    struct turn_job *j = d->j;
+    bool lacks_memory = !j->wish.is_taken && turn_lacks_freed_memory(j), waits = lacks_memory;
+    const struct turn_spot *x;
+
+    EACH_SPOT (j, x) {
+        if (!turn_planned_kb(j, x))
+            continue;
+        if (lacks_memory && x->host->freeing_kb > 0)
+            j->awaits_memory_until = d->now + turn_lease(d->s);
+        if (j->awaits_memory_until && d->now < x->host->settles_at) {
+            waits = true;
+            turn_decide_by(d->b, x->host->settles_at);
+        }
+    }
+    j->awaits_memory_until = waits ? j->awaits_memory_until : 0;
+    if (j->awaits_memory_until)
+        j->why = TURN_WHY_SAVING;
+}
+
+/* ---- jobs whose nodes are to come ---- */
 
 static bool is_within(const struct envmove_limits *sum, const struct envmove_limits *limits)
 {
@@ -414,31 +548,15 @@ static void place_for_asker(struct decision *d)
     if (!j->is.at_home && exceeds_limits(d->b, j))
         return;
 
-    if (!fit_nodes(d, &q))
-        answer(j, ANSWER_WAITS);
-    else if (j->wish.is_firm && q.harm <= j->wish.most_harm + HARM_ROUNDED)
+    bool fits = fit_nodes(d, &q);
+    bool may_save = j->wish.most_harm >= TURN_ANY_HARM && j->wish.request.kind != TURN_WISH_MOVE;
+    if (fits ? j->wish.is_firm && q.harm <= j->wish.most_harm + HARM_ROUNDED
+             : may_save && fit_by_saving(d))
         take_picks(d);
-    else
+    else if (fits)
         j->answer = (struct turn_answer){.is = ANSWER_QUOTE, .quote = q};
-}
-
-/* Where jobs can't be parked, or memory is what lacks, later jobs would pass it for ever. So its
- * hosts only take jobs that end before those that are there. */
-static void close_hosts_if_overdue(struct decision *d)
-{
-    const struct turn_job *j = d->j;
-    bool is_passed = j->why == TURN_WHY_MEMORY || (j->why == TURN_WHY_JOBS && d->has_unparkable);
-    double busy_s = 1;
-
-    if (d->has_closed_hosts || !j->wish.is_firm || !is_passed || !turn_is_overdue(j) ||
-        !turn_fit_alone(d->b, j))
-        return;
-
-    d->has_closed_hosts = true;
-    for (const struct turn_host *h = d->b->host; h < d->b->host + d->b->n_hosts; h++)
-        busy_s = h->picks ? fmax(busy_s, h->busy_s) : busy_s;
-    for (struct turn_host *h = d->b->host; h < d->b->host + d->b->n_hosts; h++)
-        h->closed_s = h->picks ? busy_s : 0;
+    else
+        answer(j, ANSWER_WAITS);
 }
 
 /* Parking gets a waiting job the CPUs of those that yield, but not their memory. So they get none
@@ -452,7 +570,8 @@ static void keep_memory_from_visitors(struct decision *d)
         return;
 
     for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++)
-        h->awaited_kb = (int64_t)vi_greater((uint64_t)h->awaited_kb, h->picks * j->shape.node_kb);
+        h->awaited_kb =
+            (int64_t)vi_greater((uint64_t)h->awaited_kb, (uint64_t)turn_kb_of(j, h->picks));
 }
 
 static void go_on_waiting(struct decision *d)
@@ -461,11 +580,22 @@ static void go_on_waiting(struct decision *d)
     bool is_hopeless = j->never && !turn_away_why(j);
     bool stays = is_hopeless && turn_job_starts_nodes(j);
 
-    if (j->never && !stays)
+    if (j->never && !stays) {
         j->why = is_hopeless ? j->never : turn_away_why(j);
+        j->hindrance = j->never_for;
+    }
+    if (j->wish.is_firm)
+        reserve(d);
+    else
+        j->until_s = waiting_s(d);
+
+    if (j->hindrance.is_stuck && j->why == TURN_WHY_GUESTS && j->is.at_home && !d->vacates &&
+        !j->wish.request.stays)
+        d->vacates = turn_vacate_hosts(d->s, d->now, j);
+    j->hindrance.is_stuck &= !turn_away_why(j);
+    if (turn_away_has_refused(j, d->now))
+        j->why = TURN_WHY_REFUSED;
     answer(j, is_hopeless && !stays ? ANSWER_NEVER : ANSWER_WAITS);
-    j->until_s = waiting_s(d);
-    close_hosts_if_overdue(d);
     keep_memory_from_visitors(d);
 }
 
@@ -507,7 +637,7 @@ static void add_running(const struct turn_job *j, int sign)
         x->host->ahead += sign * (int)x->is.vcpus;
 }
 
-/* They take only free CPUs, since the job's rank doesn't count them. Idle nodes keep theirs. */
+/* They park only jobs that the job would outrank with all its nodes. Idle nodes keep their CPUs. */
 static bool fit_further_nodes(struct decision *d, struct turn_quote *q)
 {
     struct turn_job *j = d->j;
@@ -524,7 +654,12 @@ static bool fit_further_nodes(struct decision *d, struct turn_quote *q)
     j->shape.running = 0;
     j->never = TURN_WHY_NONE;
     add_running(j, 1);
-    fits = fits && fit_stopped_nodes(d, q) && q->harm <= 0;
+    if (fits) {
+        fits = (fit_stopped_nodes(d, q) && may_park_others(d, has.vcpus + j->shape.vcpus)) ||
+               fit_by_saving(d);
+        if (!fits && j->wish.is_firm)
+            reserve(d);
+    }
     add_running(j, -1);
     d->b->most_nodes[has.node_vcpus] = -1;
     j->shape = has;
@@ -541,7 +676,7 @@ static bool has_changed_since_wish(const struct turn_job *j)
 
 static bool adds_nodes(const struct turn_job *j)
 {
-    return turn_job_starts_nodes(j) && !j->wish.is_taken &&
+    return turn_job_starts_nodes(j) && !j->wish.is_taken && !j->shape.saved &&
            (j->shape.running || has_changed_since_wish(j));
 }
 
@@ -554,7 +689,7 @@ static void add_nodes(struct decision *d)
         a.why = TURN_WHY_CHANGED;
     else if (j->shape.running + j->wish.request.nodes > TURN_NODES)
         a.is = ANSWER_PLACED; /* no plan has so many */
-    else if (turn_away_is_leaving(j) || !has_its_cpus(j) || !fit_further_nodes(d, &a.quote))
+    else if (turn_away_is_leaving(j) || !turn_has_its_cpus(j) || !fit_further_nodes(d, &a.quote))
         a.why = j->why == TURN_WHY_NONE || j->why == TURN_WHY_GUESTS ? TURN_WHY_JOBS : j->why;
     else if (j->wish.is_firm)
         take_picks(d);
@@ -570,17 +705,24 @@ static void consider(struct decision *d)
 {
     struct turn_job *j = d->j;
     enum turn_wish_kind kind = j->wish.request.kind;
-    const struct turn_spot *x;
+    struct turn_spot *x;
 
-    EACH_SPOT (j, x)
+    EACH_SPOT (j, x) {
         x->host->behind -= j->has_turn ? turn_claim_at(j, x) : 0;
-    count_share(d->b, d->position);
+        x->vacates_to = (struct vi_id){0};
+    }
+    turn_count_share(d->b, d->position);
 
     j->why = TURN_WHY_NONE;
-    if (j->is_planned && is_displaced(j))
+    j->hindrance = (struct turn_hindrance){0};
+    if (j->is_planned && turn_is_displaced(j))
         j->has_turn = false; /* its nodes still come, and are parked */
     else if (j->is_planned)
         claim(d, false);
+    else if (j->saving.is_ordered && j->shape.is_active)
+        restore_or_wait(d);
+    else if (j->saving.is_ordered)
+        restore_idle_nodes(d);
     else if (adds_nodes(j))
         add_nodes(d);
     else if (j->shape.is_active)
@@ -590,8 +732,13 @@ static void consider(struct decision *d)
     else if (!turn_away_follow(d->s, d->now, j))
         turn_away_end(d->s, d->now, j, false);
 
+    if (j->is_planned)
+        await_memory(d);
+
     if (j->is_plan_older)
         answer(j, ANSWER_WAITS);
+    else if (turn_job_starts_nodes(j) && (j->saving.is_ordered || j->shape.saved))
+        hold_start_of_saved_nodes(j);
     else if (j->is_planned)
         answer(j, turn_plan_is_ready(j) ? ANSWER_PLACED : ANSWER_PLACING);
     else if (j->shape.is_active && kind == TURN_WISH_MAKE)
@@ -600,85 +747,18 @@ static void consider(struct decision *d)
         d->cpu_s += j->shape.vcpus * turn_left_s(j);
 }
 
-/* ---- the second pass; `ahead` counts the CPUs that are in use ---- */
-
-static bool is_on_its_way(const struct turn_job *j)
-{
-    return j->is_planned && (!turn_job_is_wished(j) || j->wish.is_parked);
-}
-
-static bool runs_by_right(const struct turn_job *j)
-{
-    bool uses_turn = j->has_turn && !is_on_its_way(j) && !is_displaced(j);
-
-    return !j->shape.may_be_parked || j->has_lost_host || uses_turn;
-}
-
-static void run(struct turn_job *j)
-{
-    const struct turn_spot *x;
-
-    j->is_parked = false;
-    EACH_SPOT (j, x)
-        if (x->is.running) {
-            x->host->ahead += (int)x->is.vcpus;
-            x->host->last = j;
-        }
-}
-
-static void run_if_cpus_are_unused(struct turn_job *j)
-{
-    const struct turn_spot *x;
-
-    j->is_parked = j->is_planned && j->wish.is_parked; /* its other nodes are parked abroad */
-    EACH_SPOT (j, x)
-        if (!is_left_to(j, x, false)) {
-            j->is_parked = true;
-            j->parked_for = x->host->last->env;
-            if (turn_yields(j))
-                j->why = turn_yields(x->host->last) ? TURN_WHY_JOBS : TURN_WHY_LENDER;
-        }
-    if (!j->is_parked)
-        run(j);
-}
-
-/* Decides for the jobs that yield, or for all others. */
-static void choose_who_runs(struct turn_book *b, bool yielding)
-{
-    for (unsigned i = 0; i < b->n_jobs; i++) {
-        struct turn_job *j = b->order[i];
-        if (turn_yields(j) != yielding)
-            continue;
-
-        count_share(b, i);
-        j->is_parked = j->shape.is_active || (j->is_planned && j->wish.is_parked);
-        if (j->shape.is_active && runs_by_right(j))
-            run(j);
-    }
-    for (unsigned i = 0; i < b->n_jobs; i++) {
-        struct turn_job *j = b->order[i];
-        if (turn_yields(j) != yielding || !j->shape.is_active || !j->is_parked)
-            continue;
-
-        count_share(b, i);
-        run_if_cpus_are_unused(j);
-    }
-}
-
 void turn_decide(struct turns *s, vi_time now)
 {
     struct decision d = {s, s->book, now, .first_end_s = INFINITY};
 
     prepare_hosts(d.b);
-    sort_jobs(d.b);
+    turn_sort_jobs(d.b);
     count_what_jobs_have(d.b);
     for (; d.position < d.b->n_jobs; d.position++) {
         d.j = d.b->order[d.position];
         consider(&d);
     }
-
-    for (struct turn_host *h = d.b->host; h < d.b->host + d.b->n_hosts; h++)
-        h->ahead = 0;
-    choose_who_runs(d.b, false);
-    choose_who_runs(d.b, true);
+    for (unsigned i = 0; i < d.b->n_jobs; i++)
+        turn_check_restore(s, now, d.b->order[i]);
+    turn_choose_who_runs(d.b);
 }

@@ -4,8 +4,8 @@
  * on. Of the first few places that become possible in this way, it takes the cheapest. */
 #include "policy/turns/internal.h"
 
-#include <limits.h>
 #include <math.h>
+#include <stdlib.h>
 
 #include "peer/base/amount.h"
 #include "policy/place/served.h"
@@ -14,26 +14,44 @@
 #define SPARING_STEPS 4
 #define MOST_LOSS     0.9 /* of a job's pace, so that each place has a finite cost */
 
-#define EACH_HOST(b, h) for (h = (b)->host; h < (b)->host + (b)->n_hosts; h++)
-
-/* How many nodes a host could have in the end. */
-typedef unsigned seats_fn(const struct turn_job *j, const struct turn_host *h);
+/* What a search offers the job on one host, beside its nodes that run there. */
+struct offer {
+    int cpus;
+    int64_t kb;
+};
+typedef struct offer offer_fn(const struct turn_job *j, const struct turn_host *h);
 
 int turn_cpus_for(const struct turn_job *j, const struct turn_host *h)
 {
     return (int)vi_excess(h->is.cpus, j->is.at_home ? 0 : h->is.lent);
 }
 
-static unsigned seats_in(const struct turn_job *j, int cpus, uint64_t by_memory)
-{
-    uint64_t by_cpus = cpus > 0 ? (unsigned)cpus / j->shape.node_vcpus : 0;
+/* ---- what hosts offer ---- */
 
-    return (unsigned)vi_lesser(vi_lesser(by_cpus, by_memory), TURN_NODES);
+/* Returns how many nodes of the job's largest size fit, whatever the filter says. */
+static unsigned seats_in(const struct turn_job *j, int cpus, int64_t kb)
+{
+    if (cpus <= 0 || kb <= 0)
+        return 0;
+
+    uint64_t by_cpus = (unsigned)cpus / j->shape.node_vcpus;
+    return (unsigned)vi_lesser(vi_lesser(by_cpus, (uint64_t)kb / j->shape.node_kb), TURN_NODES);
 }
 
-static uint64_t nodes_in(const struct turn_job *j, int64_t kb)
+unsigned turn_slots_in(const struct turn_job *j, const struct turn_host *h, int cpus, int64_t kb)
 {
-    return kb > 0 ? (uint64_t)kb / j->shape.node_kb : 0;
+    if (!turn_has_unequal_nodes(j))
+        return (unsigned)vi_lesser(seats_in(j, cpus, kb), h->permitted);
+
+    const struct place_allocation a = turn_allocation_on(h, cpus, kb);
+    return place_slots(&j->wish.request.needs, &a);
+}
+
+static unsigned seats(const struct turn_job *j, const struct turn_host *h, offer_fn *offer)
+{
+    const struct offer o = offer(j, h);
+
+    return turn_slots_in(j, h, o.cpus, o.kb);
 }
 
 /* Returns the host's CPUs that the job can have if other jobs take so many. */
@@ -49,34 +67,55 @@ static int64_t free_kb_for(const struct turn_job *j, const struct turn_host *h)
     return h->free_kb - (turn_yields(j) ? h->awaited_kb : 0);
 }
 
-static bool is_closed_to(const struct turn_job *j, const struct turn_host *h)
+/* Returns an offer of so much, or of less if the job would delay the one that the host is kept for.
+ */
+static struct offer within_reservation(const struct turn_job *j, const struct turn_host *h,
+                                       struct offer o)
 {
-    return h->closed_s > 0 && turn_believed_left_s(j) > h->closed_s;
+    if (!turn_outlasts_reservation(j, h))
+        return o;
+    return (struct offer){o.cpus < h->spare_cpus ? o.cpus : h->spare_cpus,
+                          o.kb < h->spare_kb ? o.kb : h->spare_kb};
 }
 
-static unsigned seats_beside(const struct turn_job *j, const struct turn_host *h, int taken)
+static struct offer offer_beside(const struct turn_job *j, const struct turn_host *h, int taken)
 {
-    unsigned running = j->shape.running ? h->own : 0;
+    struct offer o = {cpus_beside(j, h, taken + h->spared), free_kb_for(j, h)};
+    if (!h->is.takes_nodes || h->is_avoided)
+        return (struct offer){0};
 
-    if (!h->is.takes_nodes || is_closed_to(j, h) || h->is_avoided)
-        return 0;
-    return seats_in(j, cpus_beside(j, h, taken + h->spared),
-                    running + nodes_in(j, free_kb_for(j, h)));
+    o = within_reservation(j, h, o);
+    if (j->shape.running && !j->saving.is_ordered)
+        o.kb = (o.kb > 0 ? o.kb : 0) + turn_kb_of(j, h->own);
+    return o;
 }
 
-static unsigned seats_so_far(const struct turn_job *j, const struct turn_host *h)
+static struct offer offer_so_far(const struct turn_job *j, const struct turn_host *h)
 {
-    return seats_beside(j, h, h->ahead + h->behind - h->released);
+    return offer_beside(j, h, h->ahead + h->behind - h->released);
 }
 
-static unsigned seats_by_rank(const struct turn_job *j, const struct turn_host *h)
+static struct offer offer_by_rank(const struct turn_job *j, const struct turn_host *h)
 {
-    return seats_beside(j, h, h->ahead);
+    return offer_beside(j, h, h->ahead);
 }
 
-static unsigned seats_alone(const struct turn_job *j, const struct turn_host *h)
+static struct offer offer_alone(const struct turn_job *j, const struct turn_host *h)
 {
-    return h->is.takes_nodes ? seats_in(j, turn_cpus_for(j, h), nodes_in(j, (int64_t)h->is.kb)) : 0;
+    return (struct offer){h->is.takes_nodes ? turn_cpus_for(j, h) : 0, (int64_t)h->is.kb};
+}
+
+static struct offer offer_later(const struct turn_job *j, const struct turn_host *h)
+{
+    (void)j;
+    return (struct offer){h->is.takes_nodes ? h->later_cpus : 0, h->later_kb};
+}
+
+/* Returns what the host would offer without any guest. */
+static struct offer offer_empty(const struct turn_job *j, const struct turn_host *h)
+{
+    (void)j;
+    return (struct offer){(int)h->most_cpus, (int64_t)h->is.all_kb};
 }
 
 struct tally {
@@ -95,13 +134,13 @@ static bool is_enough(const struct turn_job *j, struct tally t)
 }
 
 static struct tally count_seats(const struct turn_book *b, const struct turn_job *j,
-                                seats_fn *seats)
+                                offer_fn *offer)
 {
     const struct turn_host *h;
     struct tally t = {0};
 
-    EACH_HOST (b, h)
-        add_seats(&t, seats(j, h));
+    EACH_BOOKED_HOST(b, h)
+    add_seats(&t, seats(j, h, offer));
     return t;
 }
 
@@ -113,18 +152,20 @@ static int free_cpus(const struct turn_job *j, const struct turn_host *h)
 }
 
 /* A host that takes all the nodes that are left is best, or else the one that takes most. */
-static bool is_better(const struct turn_job *j, seats_fn *seats, unsigned left,
+static bool is_better(const struct turn_job *j, offer_fn *offer, unsigned left,
                       const struct turn_host *a, const struct turn_host *b)
 {
-    uint64_t on_a = vi_lesser(seats(j, a), left), on_b = vi_lesser(seats(j, b), left);
+    uint64_t on_a = vi_lesser(seats(j, a, offer), left), on_b = vi_lesser(seats(j, b, offer), left);
     int needs = (int)(on_a * j->shape.node_vcpus);
     int spare_a = free_cpus(j, a) - a->spared - needs,
         spare_b = free_cpus(j, b) - b->spared - needs;
 
+    if (a->summary.load.has_failed != b->summary.load.has_failed)
+        return b->summary.load.has_failed;
     if (on_a != on_b)
         return on_a > on_b;
-    if (seats == seats_alone) /* the choice must not change while jobs come and go */
-        return false;
+    if (offer == offer_alone || offer == offer_later) /* it mustn't change as jobs come and go */
+        return offer == offer_later && a->is.all_cpus - a->is.cpus < b->is.all_cpus - b->is.cpus;
     if (vi_lesser(a->own, on_a) != vi_lesser(b->own, on_b))
         return a->own > b->own;
     if (spare_a < 0 || spare_b < 0)
@@ -140,18 +181,18 @@ static bool is_as_fast(const struct turn_host *h, uint32_t speed)
 }
 
 /* The highest speed that enough hosts have. 0: any host will do. */
-static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j, seats_fn *seats)
+static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j, offer_fn *offer)
 {
     for (uint32_t speed = b->top_speed, next; speed; speed = next) {
         const struct turn_host *h;
         struct tally t = {0};
 
         next = 0;
-        EACH_HOST (b, h)
-            if (is_as_fast(h, speed))
-                add_seats(&t, seats(j, h));
-            else
-                next = served_faster(next, h->is.speed);
+        EACH_BOOKED_HOST(b, h)
+        if (is_as_fast(h, speed))
+            add_seats(&t, seats(j, h, offer));
+        else
+            next = served_faster(next, h->is.speed);
         if (is_enough(j, t))
             return speed;
     }
@@ -159,44 +200,96 @@ static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j, 
 }
 
 /* Keeps the job off as many further threads as its nodes allow, so that cores come first. */
-static void spare_threads(struct turn_book *b, const struct turn_job *j, seats_fn *seats)
+static void spare_threads(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
 {
     for (int step = SPARING_STEPS;; step--) {
         struct turn_host *h;
         bool spares = false;
 
-        EACH_HOST (b, h) {
+        EACH_BOOKED_HOST(b, h)
+        {
             h->spared = (int)h->is.threads * step / SPARING_STEPS;
             spares |= h->spared > 0;
         }
-        if (!spares || is_enough(j, count_seats(b, j, seats)))
+        if (!spares || is_enough(j, count_seats(b, j, offer)))
             return;
     }
 }
 
-/* Sets the hosts' `picks`. There must be enough seats. */
-static void pack(struct turn_book *b, const struct turn_job *j, seats_fn *seats)
+/* Orders allocations by the `guests` that they could take, and then as the hosts stand in the book.
+ */
+static int by_most_guests(const void *a, const void *b)
+{
+    const struct place_allocation *x = a, *y = b;
+
+    if (x->host->load.has_failed != y->host->load.has_failed)
+        return x->host->load.has_failed ? 1 : -1;
+    if (x->guests != y->guests)
+        return x->guests > y->guests ? -1 : 1;
+    return (x->host > y->host) - (x->host < y->host);
+}
+
+static struct turn_host *booked_host(struct turn_book *b, const struct place_allocation *a)
+{
+    return &b->host[id_index_find(&b->hosts, &a->host->id)];
+}
+
+/* Lets the matcher assign nodes that aren't alike, since their seats don't add up. */
+static bool pack_unequal(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
+{
+    const struct place_request *needs = &j->wish.request.needs;
+    struct turn_host *h;
+    unsigned n = 0;
+
+    EACH_BOOKED_HOST(b, h)
+    {
+        const struct offer o = offer(j, h);
+        struct place_allocation a = turn_allocation_on(h, o.cpus, o.kb);
+
+        h->picks = 0;
+        if (h->used && (a.guests = place_slots(needs, &a)))
+            b->allocation[n++] = a;
+    }
+    qsort(b->allocation, n, sizeof *b->allocation, by_most_guests);
+    if (!place_assign(needs, b->allocation, n))
+        return false;
+
+    for (const struct place_allocation *a = b->allocation; a < b->allocation + n; a++)
+        booked_host(b, a)->picks = a->guests;
+    return true;
+}
+
+/* Sets the hosts' `picks`. There must be enough seats. False: unequal nodes still don't fit. */
+static bool pack(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
 {
     struct turn_host *h;
+    if (turn_has_unequal_nodes(j))
+        return pack_unequal(b, j, offer);
 
-    spare_threads(b, j, seats);
-    uint32_t speed = best_speed(b, j, seats);
-    EACH_HOST (b, h)
-        h->picks = 0;
+    spare_threads(b, j, offer);
+    uint32_t speed = best_speed(b, j, offer);
+    EACH_BOOKED_HOST(b, h)
+    h->picks = 0;
     for (unsigned left = j->shape.nodes, hosts = 1; left > 0; hosts++) {
         unsigned most = left - (unsigned)vi_excess(j->shape.least_hosts, hosts);
         struct turn_host *best = NULL;
 
-        EACH_HOST (b, h)
-            if (!h->picks && is_as_fast(h, speed) && seats(j, h) &&
-                (!best || is_better(j, seats, most, h, best)))
-                best = h;
+        EACH_BOOKED_HOST(b, h)
+        if (!h->picks && is_as_fast(h, speed) && seats(j, h, offer) &&
+            (!best || is_better(j, offer, most, h, best)))
+            best = h;
         VI_ASSERT(best);
-        best->picks = (unsigned)vi_lesser(seats(j, best), most);
+        best->picks = (unsigned)vi_lesser(seats(j, best, offer), most);
         left -= best->picks;
     }
-    EACH_HOST (b, h)
-        h->spared = 0;
+    EACH_BOOKED_HOST(b, h)
+    h->spared = 0;
+    return true;
+}
+
+static bool pack_if_enough(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
+{
+    return is_enough(j, count_seats(b, j, offer)) && pack(b, j, offer);
 }
 
 /* ---- quotes ---- */
@@ -220,18 +313,69 @@ static bool is_in_the_way(const struct turn_job *other)
     return false;
 }
 
-/* Of the hosts' `picks`. The last jobs are parked first. */
+/* Returns the CPUs that the job's `picks` take on a host. */
+static int picked_cpus(const struct turn_job *j, const struct turn_host *h)
+{
+    int cpus = turn_cpus_of(j, h->picks), offered = turn_cpus_for(j, h) - h->ahead;
+
+    return turn_has_unequal_nodes(j) && offered > 0 && offered < cpus ? offered : cpus;
+}
+
+static void count_lacking(struct turn_book *b, const struct turn_job *j)
+{
+    struct turn_host *h;
+
+    EACH_BOOKED_HOST(b, h)
+    h->lacking = h->picks ? picked_cpus(j, h) - free_cpus(j, h) : 0;
+}
+
+static void take_cpus_of(const struct turn_job *other)
+{
+    const struct turn_spot *x;
+
+    EACH_SPOT (other, x)
+        x->host->lacking -= turn_claim_at(other, x);
+}
+
+/* Jobs behind that want CPUs will use those that this one leaves, so only the rest is wasted. */
+const struct turn_job *turn_wasted_by(struct turn_book *b, unsigned position, unsigned vcpus)
+{
+    const struct turn_job *j = b->order[position], *first = NULL;
+    uint64_t freed = 0, wanted = 0;
+
+    count_lacking(b, j);
+    for (unsigned i = b->n_jobs; --i > position;) {
+        const struct turn_job *other = b->order[i];
+
+        if (other->has_turn && (other->saving.is_chosen || is_in_the_way(other))) {
+            take_cpus_of(other);
+            freed += other->shape.vcpus;
+            first = other;
+        } else if (!other->has_turn && other->wish.is_firm && !other->hindrance.is_stuck) {
+            wanted += other->shape.vcpus;
+        }
+    }
+
+    /* Up to twice its own vCPUs are the usual loss of packing. */
+    uint64_t size = vi_excess(freed, wanted) > 2 * (uint64_t)vcpus ? freed - wanted : vcpus;
+    bool is_larger = size > j->shape.vcpus;
+    return first && is_larger && !turn_outranks_as(j, (unsigned)size, first) ? first : NULL;
+}
+
+/* Prices the hosts' `picks`: their speed, and the jobs that would be parked, from the last one on.
+ */
 static struct turn_quote quote_of(struct turn_book *b, unsigned position)
 {
     const struct turn_job *j = b->order[position];
     struct turn_quote q = {0};
     struct turn_host *h;
 
-    EACH_HOST (b, h) {
-        h->lacking = h->picks ? (int)(h->picks * j->shape.node_vcpus) - free_cpus(j, h) : 0;
+    count_lacking(b, j);
+    EACH_BOOKED_HOST(b, h)
+    {
         q.hosts += h->picks > 0;
         if (h->picks)
-            turn_quote_host(&q, h, (int)(h->picks * j->shape.node_vcpus) + h->ahead + h->behind);
+            turn_quote_host(&q, h, picked_cpus(j, h) + h->ahead + h->behind);
     }
 
     for (unsigned i = b->n_jobs; --i > position;) {
@@ -244,15 +388,14 @@ static struct turn_quote quote_of(struct turn_book *b, unsigned position)
             q.harm += turn_urgency(other);
         else
             q.sharing_loss = fmax(q.sharing_loss, fmin(other->terms.promised_part, MOST_LOSS));
-        for (const struct turn_spot *x = other->spot; x < other->spot + other->n_spots; x++)
-            x->host->lacking -= turn_claim_at(other, x);
+        take_cpus_of(other);
     }
     return q;
 }
 
 struct turn_quote turn_ideal(const struct turn_book *b, const struct turn_job *j)
 {
-    unsigned each = (unsigned)vi_greater(1, seats_in(j, (int)b->widest, TURN_NODES));
+    unsigned each = (unsigned)vi_greater(1, seats_in(j, (int)b->widest, TURN_AMPLE_KB));
     uint64_t hosts = vi_greater((j->shape.nodes + each - 1) / each, j->shape.least_hosts);
 
     return (struct turn_quote){.speed = b->top_speed, .hosts = (unsigned)hosts};
@@ -262,43 +405,69 @@ static void begin_quote(struct turn_book *b, const struct turn_job *j)
 {
     struct turn_host *h;
 
-    EACH_HOST (b, h) {
+    turn_match_hosts(b, j);
+    EACH_BOOKED_HOST(b, h)
+    {
         h->released = 0;
         h->picks = 0;
-        h->own = turn_job_starts_nodes(j) ? turn_place_nodes_on(&j->wish.request.at, &h->id) : 0;
     }
-    for (const struct turn_spot *x = j->spot; j->shape.running && x < j->spot + j->n_spots; x++)
-        x->host->own = x->is.running;
+}
+
+void turn_pick_own(struct turn_book *b, const struct turn_job *j)
+{
+    const struct turn_spot *x;
+    struct turn_host *h;
+
+    EACH_BOOKED_HOST(b, h)
+    h->picks = 0;
+    EACH_SPOT (j, x)
+        x->host->picks = x->is.running;
 }
 
 /* Adds another job's CPUs to those that this one may take. */
 static void release(const struct turn_job *j, const struct turn_job *other, struct tally *t)
 {
     for (const struct turn_spot *x = other->spot; x < other->spot + other->n_spots; x++) {
-        unsigned before = seats_so_far(j, x->host);
+        unsigned before = seats(j, x->host, offer_so_far);
 
         x->host->released += turn_claim_at(other, x);
 
-        unsigned gained = seats_so_far(j, x->host) - before;
+        unsigned gained = seats(j, x->host, offer_so_far) - before;
         t->seats += gained;
         t->hosts += gained && !before;
     }
 }
 
-/* The jobs ahead only take more as a decision goes on, so a count stays a bound. That spares a long
- * queue a look at all hosts for each job. */
-static bool lacks_cpus(struct turn_book *b, const struct turn_job *j)
+static int count_nodes(const struct turn_book *b, const struct turn_job *j, bool beside_jobs)
 {
-    int *most = &b->most_nodes[j->shape.node_vcpus];
     const struct turn_host *h;
+    int nodes = 0;
 
-    if (*most < 0 || *most >= (int)j->shape.nodes) {
-        *most = 0;
-        EACH_HOST (b, h)
-            if (h->is.takes_nodes && (int)h->is.cpus > h->ahead)
-                *most += ((int)h->is.cpus - h->ahead) / (int)j->shape.node_vcpus;
+    EACH_BOOKED_HOST(b, h)
+    {
+        int cpus = (int)h->is.cpus - (beside_jobs ? h->ahead : 0);
+
+        nodes += h->is.takes_nodes && cpus > 0 ? cpus / (int)j->shape.node_vcpus : 0;
     }
-    return *most < (int)j->shape.nodes;
+    return nodes;
+}
+
+/* Returns why too few CPUs are left for the job, or TURN_WHY_NONE. It reuses the last count, which
+ * can only have fallen, so a long queue is spared a look at all hosts for each job. */
+static enum turn_why lacks_cpus(struct turn_book *b, const struct turn_job *j)
+{
+    int *most = &b->most_nodes[j->shape.node_vcpus], *alone = &b->most_alone[j->shape.node_vcpus];
+    if (turn_yields(j) || turn_has_unequal_nodes(j))
+        return TURN_WHY_NONE;
+
+    if (*most < 0 || *most >= (int)j->shape.nodes)
+        *most = count_nodes(b, j, true);
+    if (*most >= (int)j->shape.nodes)
+        return TURN_WHY_NONE;
+
+    if (*alone < 0)
+        *alone = count_nodes(b, j, false);
+    return *alone < (int)j->shape.nodes ? TURN_WHY_GUESTS : TURN_WHY_JOBS;
 }
 
 /* Returns whether the jobs to which a visitor yields keep it out, by their CPUs or by the memory
@@ -308,33 +477,66 @@ static bool is_kept_out_by_lender(const struct turn_book *b, const struct turn_j
     const struct turn_host *h;
     struct tally with = {0}, without = {0};
 
-    EACH_HOST (b, h) {
+    EACH_BOOKED_HOST(b, h)
+    {
         if (!h->is.takes_nodes || h->is_avoided)
             continue;
-        add_seats(&with,
-                  seats_in(j, cpus_beside(j, h, h->lenders), nodes_in(j, free_kb_for(j, h))));
-        add_seats(&without, seats_in(j, turn_cpus_for(j, h), nodes_in(j, h->free_kb)));
+        add_seats(&with, turn_slots_in(j, h, cpus_beside(j, h, h->lenders), free_kb_for(j, h)));
+        add_seats(&without, turn_slots_in(j, h, turn_cpus_for(j, h), h->free_kb));
     }
     return is_enough(j, without) && !is_enough(j, with);
 }
 
-static enum turn_why why_not(const struct turn_book *b, const struct turn_job *j)
+/* Notes a host that has room for a node, and that the filter has left out. */
+static void note_unsuited(const struct turn_book *b, const struct turn_job *j, offer_fn *offer,
+                          struct turn_hindrance *out)
 {
     const struct turn_host *h;
-    struct tally beside_jobs = {0}, alone = {0};
+
+    EACH_BOOKED_HOST(b, h)
+    {
+        const struct offer o = offer(j, h);
+        if (h->permitted > h->own || seats_in(j, o.cpus, o.kb) <= h->own)
+            continue;
+
+        out->reason = turn_reason_against(j, h);
+        if (out->reason) {
+            out->host = h->id;
+            return;
+        }
+    }
+}
+
+static struct offer offer_unreserved(const struct turn_job *j, const struct turn_host *h)
+{
+    return (struct offer){h->is.takes_nodes ? cpus_beside(j, h, h->ahead) : 0, free_kb_for(j, h)};
+}
+
+static struct offer offer_cpus(const struct turn_job *j, const struct turn_host *h)
+{
+    return (struct offer){offer_unreserved(j, h).cpus, TURN_AMPLE_KB};
+}
+
+static struct offer offer_cpus_alone(const struct turn_job *j, const struct turn_host *h)
+{
+    return (struct offer){offer_alone(j, h).cpus, TURN_AMPLE_KB};
+}
+
+static bool would_fit(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
+{
+    return is_enough(j, count_seats(b, j, offer)) &&
+           (!turn_has_unequal_nodes(j) || pack_unequal(b, j, offer));
+}
+
+static enum turn_why why_not(struct turn_book *b, const struct turn_job *j)
+{
     if (turn_yields(j) && is_kept_out_by_lender(b, j))
         return TURN_WHY_LENDER;
-
-    EACH_HOST (b, h) {
-        if (!h->is.takes_nodes)
-            continue;
-        if (h->closed_s <= 0)
-            add_seats(&beside_jobs, seats_in(j, cpus_beside(j, h, h->ahead), UINT_MAX));
-        add_seats(&alone, seats_in(j, turn_cpus_for(j, h), UINT_MAX));
-    }
-    if (is_enough(j, beside_jobs))
+    if (b->has_reserved_hosts && would_fit(b, j, offer_unreserved))
+        return TURN_WHY_RESERVED;
+    if (would_fit(b, j, offer_cpus))
         return TURN_WHY_MEMORY;
-    return is_enough(j, alone) ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
+    return would_fit(b, j, offer_cpus_alone) ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
 }
 
 /* Releases the jobs from `*last` upwards until there are more seats. False: none is left. */
@@ -356,25 +558,26 @@ static bool gain_seats(struct turn_book *b, unsigned position, unsigned *last, s
 bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
 {
     struct turn_job *j = b->order[position];
-    if (!turn_yields(j) && lacks_cpus(b, j)) {
-        j->why = j->shape.vcpus > b->cpus ? TURN_WHY_GUESTS : TURN_WHY_JOBS;
+    enum turn_why why = lacks_cpus(b, j);
+    if (why) {
+        j->why = why;
         return false;
     }
 
     begin_quote(b, j);
-    if (!is_enough(j, count_seats(b, j, seats_by_rank))) {
+    note_unsuited(b, j, offer_by_rank, &j->hindrance);
+    if (!would_fit(b, j, offer_by_rank)) {
         j->why = why_not(b, j);
         return false;
     }
 
     const struct turn_quote ideal = turn_ideal(b, j);
-    struct tally seats = count_seats(b, j, seats_so_far);
+    struct tally tally = count_seats(b, j, offer_so_far);
     unsigned last = b->n_jobs, best_last = 0, tried = 0;
     do {
-        if (!is_enough(j, seats))
+        if (!is_enough(j, tally) || !pack(b, j, offer_so_far))
             continue;
 
-        pack(b, j, seats_so_far);
         struct turn_quote q = quote_of(b, position);
         if (!tried++ || turn_cost(b, j, &q, 0) < turn_cost(b, j, out, 0)) {
             *out = q;
@@ -382,15 +585,23 @@ bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
         }
     } while (tried < CANDIDATES &&
              !(tried && turn_cost(b, j, out, 0) <= turn_cost(b, j, &ideal, 0)) &&
-             gain_seats(b, position, &last, &seats));
-    VI_ASSERT(tried);
+             gain_seats(b, position, &last, &tally));
+
+    /* Unequal nodes can gain a place from CPUs that add no seat. */
+    if (!tried) {
+        bool has_packed = pack(b, j, offer_by_rank);
+
+        VI_ASSERT(has_packed);
+        *out = quote_of(b, position);
+        return true;
+    }
 
     if (best_last != last) {
         begin_quote(b, j);
         for (unsigned i = best_last; i < b->n_jobs; i++)
             if (b->order[i]->has_turn)
-                release(j, b->order[i], &seats);
-        pack(b, j, seats_so_far);
+                release(j, b->order[i], &tally);
+        (void)pack(b, j, offer_so_far);
     }
     return true;
 }
@@ -398,9 +609,12 @@ bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
 static enum turn_why why_not_in_place(const struct turn_job *j, const struct turn_host *h,
                                       bool stay)
 {
-    unsigned vcpus = h->own * j->shape.node_vcpus;
+    uint64_t vcpus = (uint64_t)turn_cpus_of(j, h->own);
     int needs = (int)(stay ? vi_lesser(vcpus, h->is.all_cpus) : vcpus);
-    int64_t kb = (int64_t)(h->own * j->shape.node_kb);
+    int64_t kb = turn_kb_of(j, h->own);
+
+    if (turn_has_unequal_nodes(j)) /* it isn't known which of them are there */
+        kb = (int64_t)vi_lesser((uint64_t)kb, h->is.kb);
 
     if (turn_yields(j) && h->lenders && needs > cpus_beside(j, h, h->lenders))
         return TURN_WHY_LENDER;
@@ -408,7 +622,11 @@ static enum turn_why why_not_in_place(const struct turn_job *j, const struct tur
         return h->ahead ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
     if (kb > free_kb_for(j, h))
         return kb > h->free_kb ? TURN_WHY_MEMORY : TURN_WHY_LENDER;
-    return is_closed_to(j, h) ? TURN_WHY_JOBS : TURN_WHY_NONE;
+
+    const struct offer allowed = within_reservation(j, h, (struct offer){needs, kb});
+    if (allowed.cpus < needs || allowed.kb < kb)
+        return TURN_WHY_RESERVED;
+    return !stay && h->permitted < h->own ? TURN_WHY_GUESTS : TURN_WHY_NONE;
 }
 
 bool turn_fit_in_place(struct turn_book *b, unsigned position, bool stay, struct turn_quote *out)
@@ -419,7 +637,8 @@ bool turn_fit_in_place(struct turn_book *b, unsigned position, bool stay, struct
     unsigned found = 0;
 
     begin_quote(b, j);
-    EACH_HOST (b, h) {
+    EACH_BOOKED_HOST(b, h)
+    {
         h->picks = h->own;
         found += h->own;
         if (h->own && !why)
@@ -436,27 +655,44 @@ bool turn_fit_in_place(struct turn_book *b, unsigned position, bool stay, struct
 
 bool turn_fit_alone(struct turn_book *b, const struct turn_job *j)
 {
-    if (!is_enough(j, count_seats(b, j, seats_alone)))
-        return false;
-
-    pack(b, j, seats_alone);
-    return true;
+    turn_match_hosts(b, j);
+    return pack_if_enough(b, j, offer_alone);
 }
 
-enum turn_why turn_never_fits(const struct turn_book *b, const struct turn_job *j)
+bool turn_fit_later(struct turn_book *b, const struct turn_job *j)
+{
+    return pack_if_enough(b, j, offer_later);
+}
+
+/* Returns whether the domain's size is what the job's nodes lack. */
+static enum turn_why why_too_large(const struct turn_book *b, const struct turn_job *j)
 {
     const struct turn_host *h;
     struct tally by_cpus = {0}, by_both = {0};
 
-    EACH_HOST (b, h) {
+    EACH_BOOKED_HOST(b, h)
+    {
         if (!h->is.all_kb)
             continue;
-        add_seats(&by_cpus, seats_in(j, (int)h->most_cpus, UINT_MAX));
-        add_seats(&by_both, seats_in(j, (int)h->most_cpus, nodes_in(j, (int64_t)h->is.all_kb)));
+        add_seats(&by_cpus, seats_in(j, (int)h->most_cpus, TURN_AMPLE_KB));
+        add_seats(&by_both, seats_in(j, (int)h->most_cpus, (int64_t)h->is.all_kb));
     }
     if (by_cpus.seats < j->shape.nodes)
         return TURN_WHY_TOO_MANY_CPUS;
     if (!is_enough(j, by_cpus))
         return TURN_WHY_TOO_MANY_HOSTS;
     return is_enough(j, by_both) ? TURN_WHY_NONE : TURN_WHY_TOO_MUCH_MEMORY;
+}
+
+enum turn_why turn_never_fits(struct turn_book *b, struct turn_job *j)
+{
+    j->never_for = (struct turn_hindrance){0};
+    turn_match_hosts(b, j);
+    if (would_fit(b, j, offer_empty))
+        return TURN_WHY_NONE;
+
+    enum turn_why why = why_too_large(b, j);
+    if (!why)
+        note_unsuited(b, j, offer_empty, &j->never_for);
+    return why ? why : TURN_WHY_UNSUITED;
 }

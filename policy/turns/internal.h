@@ -8,6 +8,16 @@
 
 #define TURN_HOSTS    (2 * TURN_IDLE_HOSTS) /* in the book, with those that have jobs' nodes */
 #define TURN_ANY_HARM 1000                  /* more than parking all jobs does */
+#define TURN_AMPLE_KB (INT64_MAX / 4)
+/* So many of the jobs that wait get a reservation, and may have others saved, in one decision. */
+#define TURN_RESERVED 16
+#define TURN_HOLDS    8192 /* in a forecast; the CPUs and memory of further ones are never freed */
+/* A head that Violin has prepared keeps its connections to saved nodes for over eight hours. This
+ * leaves the time to make room for them. */
+#define TURN_HEAD_WAITS (6 * VI_HOUR)
+
+#define EACH_SPOT(j, x)        for (x = (j)->spot; x < (j)->spot + (j)->n_spots; x++)
+#define EACH_BOOKED_HOST(b, h) for (h = (b)->host; h < (b)->host + (b)->n_hosts; h++)
 
 static inline vi_time turn_sooner(vi_time a, vi_time b)
 {
@@ -27,10 +37,12 @@ struct turn_share {
     unsigned ran_before;
     double demand_pct;
     bool has_new_node, has_migrating_node;
+    unsigned held; /* nodes */
 
     vi_time active_until, busy_since; /* busy_since is 0 while its nodes are idle */
     vi_time caps_again;               /* when a cap that doesn't show yet is ordered again */
     unsigned sent_at;                 /* the `sends_at` of the last order that was carried out */
+    vi_time saved_at;                 /* when the order to save was carried out; 0: it wasn't */
 };
 
 struct turn_asking {
@@ -52,9 +64,16 @@ struct turn_host {
     struct vi_id id;
     struct turn_line line;
     struct turn_room is;
-    unsigned most_cpus;  /* that it has had: a busy dom0 takes some only for a while */
-    vi_time deaf_until;  /* it has left a plan unanswered, so it gets no nodes until then */
-    unsigned unanswered; /* plans, in a row */
+    struct place_host summary; /* for the matcher's filter */
+    /* Until its next evaluation, its room lacks the memory that nodes have just given up. So no job
+     * is saved there before `settles_at`, and a forecast expects `former_kb` back by then. */
+    vi_time settles_at;
+    uint64_t former_kb;
+    vi_time reported_at; /* after a silence: when the reports of all its jobs will have come */
+    vi_time keeps_guests_until; /* it has failed to make room for a job */
+    unsigned most_cpus;         /* that it has had: a busy dom0 takes some only for a while */
+    vi_time deaf_until;         /* it has left a plan unanswered, so it gets no nodes until then */
+    unsigned unanswered;        /* plans, in a row */
 
     /* Within a decision. CPUs of jobs that come before the present one, and that run after it. */
     int ahead, behind;
@@ -63,14 +82,23 @@ struct turn_host {
     int64_t awaited_kb; /* memory that a waiting job needs, so jobs that yield don't get it */
     int spared;         /* while a job is packed: further threads that it leaves alone */
     int64_t free_kb;
-    bool has_newcomer; /* one of those ahead has only now got its turn */
+    int64_t freeing_kb; /* the part of that whose jobs aren't completely saved yet */
+    bool has_newcomer;  /* one of those ahead has only now got its turn */
     const struct turn_job *last;
-    double busy_s;   /* until the jobs so far are expected to have ended */
-    double closed_s; /* it is kept for an overdue job, and takes only jobs that end by then */
+    double busy_s; /* until the jobs so far are expected to have ended */
+    /* The first job that waits gets the host in so many seconds; 0: it isn't reserved. Jobs that
+     * end later get only what that one leaves. */
+    double reserved_s;
+    int spare_cpus;
+    int64_t spare_kb;
+    /* Within a forecast: what the job could have at the time that is being tried. */
+    int later_cpus;
+    int64_t later_kb;
     /* Within a quote. */
     bool is_avoided;
     int released, lacking;
     unsigned own, picks; /* nodes that the job has there, and would get */
+    unsigned permitted;  /* nodes that the filter allows there, whatever is free */
 };
 
 /* A job's share on one host. */
@@ -79,6 +107,13 @@ struct turn_spot {
     struct turn_line line;
     struct turn_report is;
     struct turn_part part;
+    /* What the plan keeps there for nodes of unequal size. 0: each counts as the largest. */
+    int planned_cpus;
+    int64_t planned_kb;
+    /* While the host makes room for the job: where its guests go, and when it last gained CPUs. */
+    struct vi_id vacates_to;
+    vi_time vacated_at;
+    unsigned vacated_cpus;
 };
 
 /* The sums and bounds of a job's reports, or what its wish says. */
@@ -89,6 +124,38 @@ struct turn_shape {
     uint64_t node_kb, copied_kb;
     uint32_t copy_s;
     bool is_active, is_movable, may_be_parked;
+    unsigned saved;             /* of `running` */
+    uint32_t save_s, restore_s; /* on its slowest host */
+};
+
+/* Jobs of an earlier class come first, whatever their ranks are. */
+enum turn_class {
+    TURN_CLASS_OVERDUE, /* it has been parked beside idle CPUs, or saved, for too long */
+    TURN_CLASS_USUAL,
+    TURN_CLASS_OVER_SHARE, /* its owner has had more than its share */
+    TURN_CLASS_BROKEN,     /* it has lost nodes */
+    TURN_CLASS_IDLE
+};
+
+/* What saving knows of a job. */
+struct turn_saving {
+    bool is_ordered; /* its hosts are to save its nodes, and to keep them saved */
+    bool wants_turn; /* it was active when it was saved, or has been started since */
+    bool has_head;   /* which runs on */
+    bool is_chosen;  /* within a search for memory */
+    enum turn_unsaved obstacle;
+    vi_time since;       /* of the last order, to save or to restore */
+    vi_time rests_until; /* it isn't saved again before */
+    unsigned failures;   /* in a row */
+    vi_time fits_since;  /* an idle job's memory has been free since then; 0: it isn't */
+};
+
+/* What is in the way of a job that waits, as in struct turn_row. */
+struct turn_hindrance {
+    bool is_stuck, is_idle;
+    struct vi_id job, host;
+    enum turn_unsaved unsaved;
+    enum place_reason reason;
 };
 
 /* What this representative asks of another domain's for a job. */
@@ -99,7 +166,8 @@ struct turn_ask {
     struct turn_answer answer;
     uint32_t until_s;
     bool is_allowed;
-    vi_time barred_until; /* it has refused the nodes after all */
+    vi_time barred_until; /* it has refused the nodes after all, or has fallen silent */
+    bool has_refused;
 };
 
 struct turn_away {
@@ -125,6 +193,10 @@ struct turn_job {
     struct turn_terms terms;
     struct envmove_env is;
     double used_s, waited_s;
+    double wasted_s;      /* of `waited_s`: it was parked, and most of its CPUs were idle */
+    vi_time active_at;    /* when it was last active */
+    uint32_t estimate_s;  /* its `run-time` then */
+    double charged_cpu_s; /* the part of its account's use that is of this turn */
     /* A visitor's rank goes by these, since its home can state any times, and change `run-time`. */
     struct turn_seen {
         double used_s, waited_s;   /* in this domain */
@@ -135,8 +207,9 @@ struct turn_job {
     unsigned n_spots;
     struct turn_spot *spot;
     struct turn_shape shape;
-    bool has_lost_host; /* a silent host runs its nodes, so all do */
-    unsigned nodes_known;
+    bool has_lost_host; /* a silent host runs its nodes, so at first all do */
+    bool is_broken;     /* that has lasted, so the job gives up its CPUs to any other */
+    unsigned nodes_known, lost_nodes;
     vi_time whole_at; /* when it last had them all */
 
     /* Somebody wants a place for it. */
@@ -148,10 +221,17 @@ struct turn_job {
     unsigned ran_at_wish; /* nodes */
     enum turn_why never;  /* why it can't fit this domain, as of `judged_at` */
     vi_time judged_at;
+    struct turn_hindrance never_for;
+    bool has_lost_asker;               /* its wish has lapsed with the host that has its order */
+    unsigned asked_nodes, asked_vcpus; /* by that wish */
 
     /* The latest decision. */
+    enum turn_class class;
     double rank;
     bool has_turn, is_parked;
+    bool is_wasted; /* it is parked, and most of its CPUs are idle */
+    struct turn_saving saving;
+    struct turn_hindrance hindrance;
     enum turn_why why;
     struct vi_id parked_for;
     double until_s;
@@ -159,11 +239,18 @@ struct turn_job {
     /* CPUs are kept for nodes that are to be made, started or migrated. */
     bool is_planned, is_confirmed, has_failed;
     bool is_plan_older; /* than the start that is wished, which waits for its end */
+    bool plans_start;   /* the plan is for nodes that don't run yet */
+    /* The plan waits for memory of jobs that are being saved, at most until then. 0: it doesn't. */
+    vi_time awaits_memory_until;
     vi_time planned_at, progress_at;
-    unsigned to_arrive;  /* nodes, at `progress_at` */
-    vi_time stays_until; /* it doesn't look for another place before */
-    vi_time looks_at;    /* the same while it runs */
-    unsigned failures;   /* of its moves, in a row */
+    unsigned to_arrive;     /* nodes, at `progress_at` */
+    vi_time stays_until;    /* it doesn't look for another place before */
+    vi_time looks_at;       /* the same while it runs */
+    unsigned failures;      /* of its moves, in a row */
+    vi_time crowded_since;  /* other guests take CPUs from it; 0: none do */
+    vi_time moved_at;       /* when its last migrations began; 0: never */
+    struct turn_place left; /* the hosts that it has sent nodes away from then */
+    bool shuns_left;        /* within a search for a place */
 
     struct turn_away *away; /* NULL until it has asked another domain */
     vi_time listed_at;      /* the domains in which it may be */
@@ -174,6 +261,23 @@ struct turn_job {
         unsigned nodes;
         vi_time at;
     } told; /* at its lender: the same */
+};
+
+/* CPUs and memory of a host that a job is expected to give up after so many seconds. */
+struct turn_hold {
+    struct turn_host *host;
+    int cpus;
+    int64_t kb;
+    double until_s;
+};
+
+/* An owner's, or an environment's, recent use of the domain. */
+struct turn_account {
+    bool used;
+    double cpu_s; /* while jobs of others were waiting; it fades */
+    /* Of its jobs, within a decision. */
+    unsigned wanted_vcpus, shares;
+    bool waits;
 };
 
 struct turn_book {
@@ -195,6 +299,16 @@ struct turn_book {
 
     /* Within a decision: for each size of a node, a bound on how many still fit; -1: not known. */
     int most_nodes[TURN_VCPUS + 1];
+    int most_alone[TURN_VCPUS + 1]; /* the same without any job */
+    /* Within a decision: the jobs so far that wait, and what they are expected to take. */
+    unsigned n_reserved, n_reserved_holds;
+    bool has_reserved_hosts;
+    struct turn_hold reserved[TURN_RESERVED * TURN_NODES], hold[TURN_HOLDS];
+    struct place_allocation allocation[TURN_HOSTS];
+
+    unsigned n_accounts; /* places that were ever used */
+    struct turn_account account[TURN_JOBS];
+    struct id_index accounts;
 
     unsigned n_links;
     struct turn_link {
@@ -223,6 +337,8 @@ struct turns {
     struct turn_share *share;
     struct turn_asking *asking;
     vi_time ask_at;
+    vi_time vacates_at; /* no ordinary guest is sent away before */
+    unsigned vacated;   /* counts those */
 
     struct turn_book *book; /* NULL unless it represents a domain that has jobs */
 };
@@ -269,6 +385,8 @@ bool turn_job_is_wished(const struct turn_job *j);
 bool turn_job_starts_nodes(const struct turn_job *j);
 /* Returns the CPUs that the job takes on the spot's host while it has its turn. */
 int turn_claim_at(const struct turn_job *j, const struct turn_spot *x);
+/* Returns the memory that the job's plan keeps on the spot's host. */
+int64_t turn_planned_kb(const struct turn_job *j, const struct turn_spot *x);
 /* Keeps the hosts' `picks` for it. False: there is no memory. */
 bool turn_plan_begin(struct turn_book *b, vi_time now, struct turn_job *j);
 void turn_plan_end(struct turn_job *j);
@@ -287,9 +405,12 @@ bool turn_has_share(const struct turn_job *j);
 double turn_left_s(const struct turn_job *j);
 /* Returns the time left that counts against other jobs. A visitor's word counts only in part. */
 double turn_believed_left_s(const struct turn_job *j);
-/* The lower one goes first. */
-double turn_rank(const struct turn_job *j);
-bool turn_is_overdue(const struct turn_job *j);
+/* Ranks all jobs, and brings them into their order. */
+void turn_sort_jobs(struct turn_book *b);
+/* Returns the job's class, but for its owner's share, which accounts.c judges. */
+enum turn_class turn_class_of(const struct turn_job *j, vi_time now);
+/* Returns whether the job would still come before `other` if it had so many vCPUs. */
+bool turn_outranks_as(const struct turn_job *j, unsigned vcpus, const struct turn_job *other);
 /* How long it probably takes until jobs end whose `run-time` leaves so much. */
 double turn_expected_s(double left_s);
 /* What each second of its delay costs. */
@@ -298,7 +419,68 @@ double turn_urgency(const struct turn_job *j);
 double turn_cost(const struct turn_book *b, const struct turn_job *j, const struct turn_quote *q,
                  double delay_s);
 
+/* accounts.c */
+/* Charges the jobs that have run to their accounts, and demotes those of owners over their share.
+ */
+void turn_accounts_update(struct turn_book *b, double passed_s);
+
+/* saving.c */
+/* Brings what the job's reports say of saving up to date, and gives up a save that has failed. */
+void turn_saving_update(const struct turns *s, vi_time now, struct turn_job *j);
+/* Returns whether all nodes are saved, and are to stay so. */
+bool turn_is_saved(const struct turn_job *j);
+/* Returns whether the job at `position` fits, and then has its place in the hosts' `picks`. */
+typedef bool turn_fits_fn(void *arg);
+/* Has jobs behind `position` saved, if `fits` then holds and that pays. The place is in the hosts'
+ * `picks`. False: nothing has changed, but for the job's `hindrance`. */
+bool turn_save_others(struct turns *s, vi_time now, unsigned position, turn_fits_fn *fits,
+                      void *arg);
+/* Returns why a host doesn't give the job's saved nodes their memory, or TURN_WHY_NONE. */
+enum turn_why turn_why_not_restored(const struct turn_job *j);
+/* Returns whether the memory that the job is to get is still in use. */
+bool turn_lacks_freed_memory(const struct turn_job *j);
+void turn_restore(vi_time now, struct turn_job *j);
+/* Has a job saved again whose restore can't end, because other guests have taken the memory. */
+void turn_check_restore(const struct turns *s, vi_time now, struct turn_job *j);
+
+/* reserve.c */
+/* Returns the seconds until the job fits if the others keep to their run times, or INFINITY. With
+ * `may_save`, the memory of jobs behind it counts as free where they could be saved. */
+double turn_forecast_s(struct turn_book *b, unsigned position, bool may_save);
+/* Sets the `until_s` of a job that waits. The first such job keeps its hosts from jobs that would
+ * delay it. `parks` says whether it will be able to park those. */
+void turn_reserve(struct turn_book *b, unsigned position, bool parks);
+/* Returns whether the job would still run on the host when the reservation there begins. */
+bool turn_outlasts_reservation(const struct turn_job *j, const struct turn_host *h);
+/* Counts CPUs and memory that the job takes against what a reservation leaves. */
+void turn_backfill(const struct turn_job *j, struct turn_host *h, int cpus, int64_t kb);
+
+/* vacate.c */
+/* Has small ordinary guests migrate, if the job then fits. Returns whether they do. */
+bool turn_vacate_hosts(struct turns *s, vi_time now, struct turn_job *j);
+
+/* needs.c */
+/* Applies the matcher's filter: sets the hosts' `own` and `permitted` for this job. */
+void turn_match_hosts(struct turn_book *b, const struct turn_job *j);
+/* Returns why the filter keeps all further nodes of the job from the host, or PLACE_FITS. */
+enum place_reason turn_reason_against(const struct turn_job *j, const struct turn_host *h);
+struct place_allocation turn_allocation_on(const struct turn_host *h, int cpus, int64_t kb);
+/* Returns whether the job's nodes differ in their size, or in the hosts that may take them. */
+bool turn_has_unequal_nodes(const struct turn_job *j);
+/* Both return the most that so many of the job's nodes can need. */
+int turn_cpus_of(const struct turn_job *j, unsigned nodes);
+int64_t turn_kb_of(const struct turn_job *j, unsigned nodes);
+
 /* fit.c */
+/* Returns how many nodes fit into so many CPUs and so much memory of a matched host. */
+unsigned turn_slots_in(const struct turn_job *j, const struct turn_host *h, int cpus, int64_t kb);
+/* Sets the hosts' `picks` from their `later_cpus` and `later_kb`. False: those don't suffice. */
+bool turn_fit_later(struct turn_book *b, const struct turn_job *j);
+/* Sets the hosts' `picks` to the job's own nodes. */
+void turn_pick_own(struct turn_book *b, const struct turn_job *j);
+/* Returns a job that the hosts' `picks` would park or save, although a job of `vcpus` leaves too
+ * many of its CPUs idle for that. NULL: there is none. */
+const struct turn_job *turn_wasted_by(struct turn_book *b, unsigned position, unsigned vcpus);
 /* The best place for the job at `position` of the order, in the hosts' `picks`. False: there is
  * none, and the job's `why` has the cause. */
 bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out);
@@ -307,13 +489,21 @@ bool turn_fit_in_place(struct turn_book *b, unsigned position, bool stay, struct
 /* Picks a place as if there were no other job. */
 bool turn_fit_alone(struct turn_book *b, const struct turn_job *j);
 /* TURN_WHY_NONE if it would fit the domain without any guest. */
-enum turn_why turn_never_fits(const struct turn_book *b, const struct turn_job *j);
+enum turn_why turn_never_fits(struct turn_book *b, struct turn_job *j);
 /* The best quote that the domain could ever give it. */
 struct turn_quote turn_ideal(const struct turn_book *b, const struct turn_job *j);
 /* The CPUs of a host that this job could have without other jobs. */
 int turn_cpus_for(const struct turn_job *j, const struct turn_host *h);
 /* Adds a host to a quote, on which jobs would have so many vCPUs. */
 void turn_quote_host(struct turn_quote *q, const struct turn_host *h, int vcpus);
+
+/* cpus.c */
+void turn_count_share(struct turn_book *b, unsigned position);
+bool turn_is_displaced(const struct turn_job *j);
+bool turn_has_its_cpus(struct turn_job *j);
+void turn_wait_in_place(struct turn_job *j);
+/* Sets each job's `is_parked`, once all have their turns. */
+void turn_choose_who_runs(struct turn_book *b);
 
 /* decide.c */
 void turn_decide(struct turns *s, vi_time now);
@@ -336,6 +526,8 @@ enum turn_why turn_away_why(const struct turn_job *j);
 bool turn_away_is_chosen(const struct turn_job *j);
 bool turn_away_is_leaving(const struct turn_job *j);
 bool turn_away_is_over(const struct turn_job *j);
+/* Returns whether a domain that had offered the job a place has refused its nodes lately. */
+bool turn_away_has_refused(const struct turn_job *j, vi_time now);
 enum turn_news turn_away_answered(struct turn_job *j, vi_time now, const struct vi_id *from,
                                   const struct vi_id *domain, const struct turn_msg *m);
 vi_time turn_away_say(struct turns *s, vi_time now, struct turn_job *j);

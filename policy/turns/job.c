@@ -20,6 +20,9 @@
 #define LOST_FOR     (10 * VI_MIN) /* then the job is taken to do without that host */
 #define REST_PERIODS 6             /* between two moves, doubled by each failure */
 #define REST_MOST    VI_HOUR
+#define BROKEN_AFTER 12 /* periods without one of its hosts; a restart there takes less */
+/* A job that computes again within this time goes on with its turn, as after writing its output. */
+#define PAUSE_MOST (30 * VI_MIN)
 
 bool turn_job_is_wished(const struct turn_job *j)
 {
@@ -35,7 +38,18 @@ int turn_claim_at(const struct turn_job *j, const struct turn_spot *x)
 {
     bool has_all = x->part.gets == x->is.running;
 
-    return (int)(j->is_planned && !has_all ? x->part.gets * j->shape.node_vcpus : x->is.vcpus);
+    if (!j->is_planned || has_all)
+        return (int)x->is.vcpus;
+    return x->planned_cpus ? x->planned_cpus : (int)(x->part.gets * j->shape.node_vcpus);
+}
+
+int64_t turn_planned_kb(const struct turn_job *j, const struct turn_spot *x)
+{
+    unsigned have_memory = j->saving.is_ordered ? 0 : x->is.running;
+    int64_t kb = (int64_t)(vi_excess(x->part.gets, have_memory) * j->shape.node_kb);
+    int64_t unequal_kb = (int64_t)vi_excess((uint64_t)x->planned_kb, x->is.kb);
+
+    return x->planned_kb && unequal_kb < kb ? unequal_kb : kb;
 }
 
 void turn_job_rest(const struct turns *s, vi_time now, struct turn_job *j, bool has_failed)
@@ -71,6 +85,9 @@ static void add_report(struct turn_shape *sum, const struct turn_spot *x)
 
     sum->nodes += x->is.running;
     sum->running += r->running;
+    sum->saved += (unsigned)vi_lesser(r->saved, r->running);
+    sum->save_s = (uint32_t)vi_greater(sum->save_s, r->save_s);
+    sum->restore_s = (uint32_t)vi_greater(sum->restore_s, r->restore_s);
     sum->hosts += r->running > 0;
     sum->vcpus += r->vcpus;
     sum->node_vcpus = (unsigned)vi_greater(sum->node_vcpus, r->node_vcpus);
@@ -133,9 +150,15 @@ static void sum_up(const struct turns *s, struct turn_job *j)
 }
 
 /* A node that migrates may be reported by two hosts, or by none. */
-static void count_nodes(vi_time now, struct turn_job *j)
+static void count_nodes(const struct turns *s, vi_time now, struct turn_job *j)
 {
+    if (j->has_lost_host)
+        j->lost_nodes = (unsigned)vi_excess(j->nodes_known, j->shape.running);
+    else if (j->shape.running != j->nodes_known) /* its owner has taken that in hand */
+        j->lost_nodes = 0;
+
     j->has_lost_host &= j->shape.running < j->nodes_known && now - j->whole_at < LOST_FOR;
+    j->is_broken = j->has_lost_host && now - j->whole_at >= BROKEN_AFTER * s->cfg.period;
     if (j->has_lost_host) {
         j->shape.is_movable = false;
         return;
@@ -149,11 +172,36 @@ static void count_nodes(vi_time now, struct turn_job *j)
 
 void turn_plan_end(struct turn_job *j)
 {
-    for (struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+    for (struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
         x->part = (struct turn_part){0};
+        x->planned_kb = x->planned_cpus = 0;
+    }
+    j->awaits_memory_until = 0;
     if (j->is_planned)
         j->has_turn = j->shape.is_active && !j->is_parked;
     j->is_planned = j->is_confirmed = j->has_failed = j->is_plan_older = false;
+}
+
+/* Which of its unequal nodes a host gets is open. They need no more than the host has offered. */
+static void plan_unequal_nodes(const struct turn_job *j, struct turn_spot *x)
+{
+    const struct turn_host *h = x->host;
+    int cpus = turn_cpus_for(j, h) - h->ahead, most_cpus = turn_cpus_of(j, h->picks);
+    int64_t most_kb = turn_kb_of(j, h->picks);
+
+    x->planned_cpus = cpus > 0 && cpus < most_cpus ? cpus : most_cpus;
+    x->planned_kb = h->free_kb > 0 && h->free_kb < most_kb ? h->free_kb : most_kb;
+}
+
+static void note_move(vi_time now, struct turn_job *j)
+{
+    const struct turn_spot *x;
+
+    j->moved_at = now;
+    j->left.n = 0;
+    EACH_SPOT (j, x)
+        if (x->part.had && !x->part.gets)
+            turn_place_add(&j->left, &x->host->id);
 }
 
 bool turn_plan_begin(struct turn_book *b, vi_time now, struct turn_job *j)
@@ -162,9 +210,15 @@ bool turn_plan_begin(struct turn_book *b, vi_time now, struct turn_job *j)
         if (h->picks && !turn_spot_of(j, h, now))
             return false;
 
-    for (struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
+    for (struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
         if (x->host->picks || x->is.running)
             x->part = (struct turn_part){true, x->is.running, x->host->picks};
+        if (turn_has_unequal_nodes(j))
+            plan_unequal_nodes(j, x);
+    }
+    j->plans_start = turn_job_is_wished(j) && j->wish.request.kind != TURN_WISH_MOVE;
+    if (j->shape.running && !j->plans_start)
+        note_move(now, j);
     j->is_planned = true;
     j->is_confirmed = j->has_failed = false;
     j->planned_at = j->progress_at = now;
@@ -223,7 +277,8 @@ bool turn_plan_is_ready(const struct turn_job *j)
 {
     struct progress p = progress_of(j);
 
-    return j->is_confirmed && !(p.is_rearranged && p.to_send + p.to_arrive);
+    return j->is_confirmed && !j->awaits_memory_until &&
+           !(p.is_rearranged && p.to_send + p.to_arrive);
 }
 
 static void follow_plan(struct turns *s, vi_time now, struct turn_job *j)
@@ -242,7 +297,9 @@ static void follow_plan(struct turns *s, vi_time now, struct turn_job *j)
         (turn_job_is_wished(j) && !j->is_plan_older) || (is_migrating && j->shape.is_active);
     vi_time lingers_until = j->wished_at + PLAN_LINGERS;
 
-    if (j->has_failed || has_stalled || is_complete) {
+    if (j->awaits_memory_until && now >= j->awaits_memory_until) {
+        turn_plan_end(j);
+    } else if (j->has_failed || has_stalled || is_complete) {
         if (p.is_rearranged || j->wish.request.kind == TURN_WISH_MOVE)
             turn_job_rest(s, now, j, !is_complete);
         turn_plan_end(j);
@@ -266,6 +323,7 @@ static void count_time(struct turn_job *j, double passed_s)
         j->seen.used_s += passed_s;
     } else if (j->shape.is_active || (turn_job_is_wished(j) && !j->is_planned)) {
         j->waited_s += passed_s;
+        j->wasted_s += j->is_wasted ? passed_s : 0;
         /* A visitor that leaves an offer unused doesn't wait for this domain. */
         j->seen.waited_s += j->shape.is_active || j->answer.is == ANSWER_WAITS ? passed_s : 0;
     }
@@ -275,17 +333,57 @@ static void count_time(struct turn_job *j, double passed_s)
         j->seen.least_run_time_s = j->terms.run_time_s;
 }
 
-void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double passed_s)
+/* Only the silent host has the order. The job keeps its row until that host is back, and has had
+ * the time to repeat its wish. */
+static void follow_asker(const struct turns *s, vi_time now, struct turn_job *j)
 {
-    count_time(j, fmin(passed_s, (double)(now - j->known_since) / VI_SEC));
     if (turn_job_is_wished(j) && !turn_line_is_up(s, now, &j->wish_line)) {
+        j->has_lost_asker = vi_id_is_zero(&j->asker) && !j->wish.is_taken;
+        j->asked_nodes = j->wish.request.nodes;
+        j->asked_vcpus = j->wish.request.nodes * j->wish.request.vcpus;
         j->wish = (struct turn_wish){0};
         j->wished_at = now;
         turn_away_end(s, now, j, false);
     }
+    if (!j->has_lost_asker)
+        return;
+
+    unsigned at = id_index_find(&s->book->hosts, &j->wish_line.peer);
+    if (at == ID_INDEX_NONE || !s->book->host[at].is.all_kb)
+        j->wished_at = now;
+    j->has_lost_asker = j->terms.run_time_s && now - j->wished_at < 2 * turn_lease(s);
+}
+
+/* A turn outlasts a pause of the job, but not a stop of its nodes or a new estimate. */
+static void end_turn_if_over(vi_time now, struct turn_job *j)
+{
+    if (j->shape.is_active || !j->active_at) {
+        j->active_at = now;
+        j->estimate_s = j->terms.run_time_s;
+    }
+    if (!j->shape.running)
+        j->charged_cpu_s = j->wasted_s = 0;
+    if (j->shape.is_active || j->is_planned)
+        return;
+
+    bool pauses =
+        j->shape.running && j->estimate_s == j->terms.run_time_s && now - j->active_at < PAUSE_MOST;
+    j->has_turn = j->is_parked = false;
+    if (pauses || turn_job_is_wished(j) || j->has_lost_asker)
+        return;
+
+    j->used_s = j->waited_s = j->seen.used_s = j->seen.waited_s = 0;
+    j->charged_cpu_s = j->wasted_s = 0;
+}
+
+void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double passed_s)
+{
+    count_time(j, fmin(passed_s, (double)(now - j->known_since) / VI_SEC));
+    follow_asker(s, now, j);
     forget_silent_hosts(s, now, j);
     sum_up(s, j);
-    count_nodes(now, j);
+    count_nodes(s, now, j);
+    turn_saving_update(s, now, j);
 
     if (!turns_knows_all(s, now)) {
         j->has_turn = j->shape.is_active && !j->is_parked;
@@ -293,11 +391,7 @@ void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double pa
     }
     if (j->is_planned)
         follow_plan(s, now, j);
-    if (!j->shape.is_active && !j->is_planned) {
-        j->has_turn = j->is_parked = false;
-        if (!turn_job_is_wished(j)) /* its next turn begins afresh */
-            j->used_s = j->waited_s = j->seen.used_s = j->seen.waited_s = 0;
-    }
+    end_turn_if_over(now, j);
 }
 
 /* ---- what it says ---- */
@@ -308,8 +402,8 @@ static const struct turn_spot *destination_of(const struct turn_job *j,
 {
     uint64_t number = vi_excess(from->part.had, from->is.running);
 
-    if (!j->is_confirmed || !from->part.is_planned || from->is.running <= from->part.gets ||
-        from->is.running > from->part.had)
+    if (!j->is_confirmed || j->awaits_memory_until || !from->part.is_planned ||
+        from->is.running <= from->part.gets || from->is.running > from->part.had)
         return NULL;
 
     for (const struct turn_spot *x = j->spot; x < from; x++)
@@ -326,12 +420,13 @@ static const struct turn_spot *destination_of(const struct turn_job *j,
 static struct turn_order order_for(const struct turn_job *j, const struct turn_spot *x)
 {
     const struct turn_spot *to = destination_of(j, x);
-    struct turn_order order = {0};
+    struct turn_order order = {.vacates_to = x->vacates_to};
     if (!x->is.running && !x->part.is_planned)
         return order;
 
     order.has_turn = j->shape.is_active || j->is_planned;
     order.parks = j->is_parked;
+    order.saves = j->saving.is_ordered;
     order.part = x->part;
     order.all_nodes = j->nodes_known;
     if (j->is_parked)
@@ -363,7 +458,8 @@ static vi_time give_orders(struct turns *s, vi_time now, struct turn_job *j)
         struct turn_spot *x = &j->spot[i];
         struct turn_msg m = {TURN_MSG_ORDER, j->env, .times = times_to_keep(j),
                              .order = order_for(j, x)};
-        bool is_empty = !x->is.running && !x->part.is_planned;
+        bool is_empty = !x->is.running && !x->part.is_planned && !x->is.is_head_here &&
+                        vi_id_is_zero(&x->vacates_to);
 
         due = turn_sooner(due, turn_line_say(s, now, &x->line, TURN_SERVER, &x->host->id, &m));
         if (is_empty && turn_line_is_acked(&x->line))
@@ -398,7 +494,7 @@ static void tell_home(struct turns *s, vi_time now, struct turn_job *j)
     struct turn_msg m = {TURN_MSG_ROW, j->env, .times = turn_times_of(j)};
     struct vi_id home_rep;
 
-    if (j->shape.is_active)
+    if (j->shape.is_active || j->saving.is_ordered)
         (void)turn_row_of(j, &m.row);
     bool has_changed = m.row.state != j->told.state || m.row.nodes != j->told.nodes;
     bool is_due = has_changed || (m.row.nodes && now >= j->told.at + s->cfg.period);

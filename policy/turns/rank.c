@@ -18,6 +18,8 @@
 #define HALVED_AFTER 0.5
 #define PATIENCE_S   (24 * 3600.0)
 #define HALVINGS_MAX 100
+/* A job may be parked beside idle CPUs for as long as it has run, and this part of its length. */
+#define WASTED_PART 0.5
 
 /* Users ask for more than they need, so only this part of the time that is left pays for a move. */
 #define EXPECTED_PART 0.4
@@ -86,7 +88,8 @@ static double weight_of(const struct turn_job *j)
     return j->is.at_home ? weight : fmin(weight, 1);
 }
 
-double turn_rank(const struct turn_job *j)
+/* The lower one goes first. */
+static double rank_of(const struct turn_job *j)
 {
     double halvings = waited_s(j) / (HALVED_AFTER * fmin(length_s(j), PATIENCE_S));
     double rank = j->shape.vcpus * turn_believed_left_s(j) / weight_of(j);
@@ -115,7 +118,61 @@ double turn_expected_s(double left_s)
     return EXPECTED_PART * left_s;
 }
 
-bool turn_is_overdue(const struct turn_job *j)
+/* An overdue job keeps its class until it has made up for all the wasted time, or it would change
+ * places in each decision. */
+static bool is_overdue(const struct turn_job *j, vi_time now)
 {
-    return waited_s(j) > fmin(length_s(j), PATIENCE_S);
+    double used_s = j->is.at_home ? j->used_s : j->seen.used_s;
+    double slack_s =
+        j->class == TURN_CLASS_OVERDUE ? 0 : WASTED_PART * fmin(length_s(j), PATIENCE_S);
+    bool tries_head =
+        j->saving.is_ordered && j->saving.has_head && now - j->saving.since > TURN_HEAD_WAITS;
+
+    return tries_head || j->wasted_s > used_s + slack_s;
+}
+
+enum turn_class turn_class_of(const struct turn_job *j, vi_time now)
+{
+    if (!j->shape.is_active && !turn_job_is_wished(j))
+        return TURN_CLASS_IDLE;
+    if (j->is_broken)
+        return TURN_CLASS_BROKEN;
+    return is_overdue(j, now) ? TURN_CLASS_OVERDUE : TURN_CLASS_USUAL;
+}
+
+bool turn_outranks_as(const struct turn_job *j, unsigned vcpus, const struct turn_job *other)
+{
+    if (turn_yields(j) != turn_yields(other) || j->class != other->class)
+        return true;
+    return rank_of(j) * vcpus / fmax(j->shape.vcpus, 1) < other->rank;
+}
+
+static bool holds_fast(const struct turn_job *j)
+{
+    return j->is_planned ||
+           (j->shape.is_active && !j->shape.may_be_parked && !j->saving.is_ordered);
+}
+
+static bool comes_before(const struct turn_job *a, const struct turn_job *b)
+{
+    if (turn_yields(a) != turn_yields(b))
+        return turn_yields(b);
+    if (holds_fast(a) != holds_fast(b))
+        return holds_fast(a);
+    return a->class != b->class ? a->class < b->class : a->rank < b->rank;
+}
+
+/* Few jobs have changed places since the last decision, so this takes linear time. Equal ones stay
+ * in the order in which they have come. */
+void turn_sort_jobs(struct turn_book *b)
+{
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        struct turn_job *j = b->order[i];
+        unsigned at = i;
+
+        j->rank = j->shape.is_active || turn_job_is_wished(j) ? rank_of(j) : INFINITY;
+        for (; at > 0 && comes_before(j, b->order[at - 1]); at--)
+            b->order[at] = b->order[at - 1];
+        b->order[at] = j;
+    }
 }

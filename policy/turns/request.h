@@ -60,14 +60,24 @@ enum turn_why {
     TURN_WHY_TOO_MANY_HOSTS,
     TURN_WHY_CHANGED, /* other nodes have started or stopped, so a start must be described anew */
     TURN_WHY_LENDER,  /* it is a visitor, and the lender's own jobs come first */
+    /* The following reasons travel in an optional field, beside one of those above. */
+    TURN_WHY_UNSUITED, /* the matcher's filter leaves too few hosts */
+    TURN_WHY_RESERVED, /* the free CPUs or memory are kept for a job ahead of it */
+    TURN_WHY_SAVING,   /* other jobs are being saved, whose memory it gets */
+    TURN_WHY_RESTORING,
+    TURN_WHY_WASTE,   /* most CPUs of the jobs that it would park would stay idle */
+    TURN_WHY_REFUSED, /* by another domain, which had offered it a place */
+    TURN_WHY_IDLE,    /* its nodes were saved while they were idle */
+    TURN_WHY_ASKER,   /* the host on which it was ordered is silent */
     TURN_WHYS
 };
 
 struct turn_verdict {
     enum { TURN_MUST_WAIT, TURN_NEVER_FITS, TURN_HAS_COME } is;
     enum turn_why why;
-    uint32_t until_s;    /* that it is expected to wait; 0: not known */
-    struct vi_id domain; /* of its place; zero: this one */
+    enum place_reason reason; /* for which the filter has left out a host that has room */
+    uint32_t until_s;         /* that it is expected to wait; 0: not known */
+    struct vi_id domain;      /* of its place; zero: this one */
     struct turn_place place;
 };
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/amount.h"
+#include "policy/host/reclaim.h"
 #include "policy/place/served.h"
 
 #define SHARES_MAX 1024
@@ -16,31 +17,27 @@
 #define STARTING_FOR 60 /* the nodes boot, and their owner logs in, before the job begins */
 #define UNKNOWN_FOR  3  /* until a new daemon has measured its guests */
 #define LINGERS_FOR  12 /* until summaries no longer show the last job's load */
+#define VACATES_GAP  3  /* between two ordinary guests that leave, until the room shows the first */
+
+#define SMALL_VCPUS 4 /* at most, of an ordinary guest that leaves for a job */
 
 #define BUSY_LEAST_PCT 25.0 /* of one CPU */
 #define BUSY_PCT       10.0 /* of each vCPU */
-#define TRIFLE_PCT     25.0 /* other guests that want no more than this take no CPU from jobs */
 #define CAPS_AGAIN     VI_SEC
+#define NEEDS_BYTES    700 /* that a report has left */
 /* What the virtual Ethernet carries for one guest, by `make bench-overlay`. */
 #define OVERLAY_BYTES_S (3.5e9 / 8)
 
 /* ---- the host's room ---- */
 
-static unsigned cpus_beside(const struct policy_load *l, double claimed_pct)
-{
-    double free_pct = served_limit_pct(l->capacity_pct) + TRIFLE_PCT - claimed_pct;
-
-    return (unsigned)fmax(0, fmin(floor(free_pct / 100), ceil(l->capacity_pct / 100)));
-}
-
 struct turn_room turn_room_of(const struct policy_load *l, double claimed_pct, double yielding_pct)
 {
-    unsigned cpus = cpus_beside(l, claimed_pct - yielding_pct);
+    unsigned cpus = place_whole_cpus(l, claimed_pct - yielding_pct);
     const struct served_cores cores = served_cores_of(l);
 
     return (struct turn_room){.cpus = cpus,
-                              .lent = cpus - cpus_beside(l, claimed_pct),
-                              .all_cpus = cpus_beside(l, 0),
+                              .lent = cpus - place_whole_cpus(l, claimed_pct),
+                              .all_cpus = place_whole_cpus(l, 0),
                               .threads =
                                   (unsigned)(ceil(cores.all_pct / 100) - ceil(cores.own_pct / 100)),
                               .yield_pct = (unsigned)lround(100 * cores.yield),
@@ -88,6 +85,33 @@ static void begin_count(struct turn_share *x)
                                  .all_nodes = x->order.all_nodes};
     x->demand_pct = 0;
     x->has_new_node = x->has_migrating_node = false;
+    x->held = 0;
+}
+
+static void count_head(struct turn_share *x, const struct turn_guest *g)
+{
+    x->is.has_head = x->is.is_head_here = true;
+    x->is.obstacle = x->is.obstacle ? x->is.obstacle : g->obstacle;
+}
+
+/* Returns the memory that the host gains if the node stops. What the node would give up while it
+ * runs counts as free already. */
+static uint64_t gained_kb(const struct turns *s, vi_time now, const struct turn_guest *g)
+{
+    return g->is_saved ? 0 : vi_excess(g->kb, policy_reclaimable_of(s->cfg.policy, now, &g->uuid));
+}
+
+static void count_saving(struct turn_share *x, const struct turn_guest *g)
+{
+    struct turn_report *r = &x->is;
+
+    x->held += g->is_held;
+    r->saved += g->is_saved;
+    r->saved_kb += g->is_saved ? g->kb : 0;
+    r->save_s += g->save_s;
+    r->restore_s += g->restore_s;
+    r->has_head |= g->has_head;
+    r->obstacle = r->obstacle ? r->obstacle : g->obstacle;
 }
 
 static void count_node(const struct turns *s, struct turn_share *x, const struct turn_guest *g,
@@ -100,7 +124,6 @@ static void count_node(const struct turns *s, struct turn_share *x, const struct
 
     r->running++;
     r->vcpus += g->vcpus;
-    r->kb += g->kb;
     r->node_vcpus = (unsigned)vi_greater(r->node_vcpus, g->vcpus);
     r->node_kb = vi_greater(r->node_kb, g->kb);
     r->copied_kb = vi_greater(r->copied_kb, g->kb + g->disk_kb);
@@ -111,6 +134,7 @@ static void count_node(const struct turns *s, struct turn_share *x, const struct
     x->demand_pct += demand_pct;
     x->has_new_node |= g->is_new;
     x->has_migrating_node |= g->is_migrating;
+    count_saving(x, g);
 }
 
 /* Fills in the shares and the room. Returns whether any guest is of a job. */
@@ -123,23 +147,31 @@ static bool count_guests(struct turns *s, vi_time now, const struct turn_guest *
 
     for (const struct turn_guest *g = guests; g < guests + n; g++) {
         struct policy_claim claim = policy_claim(s->cfg.policy, now, &g->uuid);
-        struct turn_share *x = is_node(g) ? share_of(s, &g->env) : NULL;
+        struct turn_share *x = g->is_of_job ? share_of(s, &g->env) : NULL;
 
+        x = x || !g->is_of_job ? x : add_share(s, &g->env);
         has_jobs |= g->is_of_job;
         lacks_parking |= is_node(g) && g->cannot_park;
         if (!is_node(g)) {
             /* A head is as large as a node, but computes little. */
             claimed_pct += claim.demand_pct + (g->is_of_job ? 0 : claim.dormant_pct);
             yielding_pct += claim.yielding_pct;
-        } else if (x || (x = add_share(s, &g->env))) {
+        }
+        if (x && g->is_head) {
+            count_head(x, g);
+        } else if (x) {
+            uint64_t kb = gained_kb(s, now, g);
+
             count_node(s, x, g, claim.demand_pct);
-            nodes_kb += claim.is_known ? g->kb : 0;
+            x->is.kb += kb;
+            nodes_kb += claim.is_known ? kb : 0;
         }
     }
 
     s->room = turn_room_of(load, claimed_pct, yielding_pct);
     s->room.kb += nodes_kb;
     s->room.lacks_parking = lacks_parking;
+    s->room.knows_saving = true;
     s->room.parks &= !lacks_parking;
     return has_jobs;
 }
@@ -165,9 +197,13 @@ static void judge_activity(const struct turns *s, vi_time now, struct turn_share
     if (!x->is.running)
         return;
 
-    /* A parked node can't show whether it wants to compute. */
-    bool is_expected = has_grown && (is_busy || x->order.part.is_planned);
-    if (x->order.parks || is_expected || (is_busy && is_active) ||
+    /* Neither a parked node nor a saved one can show whether it wants to compute. */
+    bool is_expected = has_grown && (is_busy || x->order.part.is_planned || x->is.saved);
+    bool wants_restore =
+        x->is.saved && (turn_line_is_up(s, now, &x->line) ? x->order.has_turn : is_active);
+    if (wants_restore && !is_active) /* it was idle, and has been started again */
+        stay_active_for(s, now, x, STARTING_FOR);
+    if (x->order.parks || wants_restore || is_expected || (is_busy && is_active) ||
         busy_for >= BUSY_AFTER * s->cfg.period)
         stay_active_for(s, now, x, IDLE_AFTER);
     if (has_grown && x->has_new_node)
@@ -221,7 +257,7 @@ static void set_caps(struct turns *s, vi_time now, const struct turn_guest *gues
     for (const struct turn_guest *g = guests; g < guests + n; g++) {
         struct turn_share *x = is_node(g) ? share_of(s, &g->env) : NULL;
         bool is_to_park = x && x->order.parks;
-        if (g->is_parked == is_to_park)
+        if (g->is_parked == is_to_park || g->is_held || g->is_saved)
             continue;
 
         s->look_at = turn_sooner(s->look_at, now + CAPS_AGAIN);
@@ -231,6 +267,46 @@ static void set_caps(struct turns *s, vi_time now, const struct turn_guest *gues
         if (x)
             x->caps_again = now + CAPS_AGAIN;
     }
+}
+
+static void order_save(struct turns *s, const struct turn_guest *g, bool on)
+{
+    struct turns_effect *fx = turn_push(s, TURNS_FX_SAVE);
+
+    if (fx) {
+        fx->env = g->env;
+        fx->guest = g->uuid;
+        fx->on = on;
+    }
+}
+
+/* Unlike parking, saving is no lease: other jobs have the memory now. So a host without orders, as
+ * after a restart, leaves its nodes as they are. */
+static void save_or_restore(struct turns *s, vi_time now, const struct turn_guest *guests,
+                            unsigned n)
+{
+    for (const struct turn_guest *g = guests; g < guests + n; g++) {
+        const struct turn_share *x = is_node(g) ? share_of(s, &g->env) : NULL;
+        bool is_ordered = x && turn_line_is_up(s, now, &x->line);
+
+        if (g->is_held && (!is_node(g) || (is_ordered && !x->order.saves)))
+            order_save(s, g, false);
+        else if (!g->is_held && is_ordered && x->order.saves && !x->saved_at && !x->is.obstacle)
+            order_save(s, g, true);
+    }
+}
+
+/* A node that isn't held a moment after the order has been refused, or its save has failed. */
+static void judge_saving(struct turns *s, vi_time now, struct turn_share *x)
+{
+    bool lacks_nodes = x->order.saves && x->held < x->is.running;
+
+    x->is.is_held = x->held > 0;
+    x->saved_at = !x->order.saves ? 0 : x->saved_at ? x->saved_at : now;
+    if (lacks_nodes && now < x->saved_at + CAPS_AGAIN)
+        s->look_at = turn_sooner(s->look_at, x->saved_at + CAPS_AGAIN);
+    else if (lacks_nodes && !x->is.obstacle)
+        x->is.obstacle = TURN_UNSAVED_FAILED;
 }
 
 /* The last one goes, so that neighbouring ranks stay together. */
@@ -257,11 +333,62 @@ static void send_node(struct turns *s, struct turn_share *x, const struct turn_g
     x->sent_at = o->sends_at;
 }
 
+static const struct turn_share *vacated_for(const struct turns *s)
+{
+    for (const struct turn_share *x = s->share; x < s->share + s->n_shares; x++)
+        if (!vi_id_is_zero(&x->order.vacates_to))
+            return x;
+    return NULL;
+}
+
+bool turns_vacates(const struct turns *s)
+{
+    return vacated_for(s);
+}
+
+static bool may_leave_for_job(const struct turns *s, vi_time now, const struct turn_guest *g)
+{
+    struct policy_claim claim = policy_claim(s->cfg.policy, now, &g->uuid);
+
+    return !g->is_of_job && g->is_movable && g->vcpus <= SMALL_VCPUS &&
+           claim.demand_pct + claim.dormant_pct >= BUSY_PCT;
+}
+
+/* The guests take turns, so that one which can't migrate doesn't hold the others up. */
+static void send_ordinary_guest(struct turns *s, vi_time now, const struct turn_guest *guests,
+                                unsigned n)
+{
+    const struct turn_share *x = vacated_for(s);
+    const struct turn_guest *chosen = NULL;
+    if (!x || !s->room.parks)
+        return;
+
+    for (unsigned i = n; i-- > 0;) {
+        const struct turn_guest *g = &guests[(s->vacated + i) % n];
+
+        if (g->is_migrating)
+            s->vacates_at = now + VACATES_GAP * s->cfg.period;
+        chosen = may_leave_for_job(s, now, g) ? g : chosen;
+    }
+
+    struct turns_effect *fx =
+        chosen && now >= s->vacates_at ? turn_push(s, TURNS_FX_MIGRATE) : NULL;
+    if (!fx)
+        return;
+
+    fx->env = chosen->env;
+    fx->guest = chosen->uuid;
+    fx->peer = x->order.vacates_to;
+    s->vacated = (unsigned)(chosen - guests) + 1;
+    s->vacates_at = now + VACATES_GAP * s->cfg.period;
+}
+
 /* ---- reporting ---- */
 
 static bool is_over(const struct turns *s, vi_time now, const struct turn_share *x)
 {
-    bool is_empty = !x->is.running && !x->order.part.is_planned;
+    bool is_empty = !x->is.running && !x->order.part.is_planned && !x->is.is_head_here &&
+                    vi_id_is_zero(&x->order.vacates_to);
 
     return is_empty && (turn_line_is_acked(&x->line) || !turn_line_is_up(s, now, &x->line));
 }
@@ -304,10 +431,15 @@ void turn_shares_look(struct turns *s, vi_time now)
         s->tells_room_until = now + LINGERS_FOR * s->cfg.period;
 
     s->look_at = VI_NEVER;
+    save_or_restore(s, now, guests, n);
     for (struct turn_share *x = s->share; x < s->share + s->n_shares; x++) {
+        if (h->needs && x->is.running)
+            h->needs(h->domains.arg, &x->env, NEEDS_BYTES, &x->is.needs);
+        judge_saving(s, now, x);
         judge_activity(s, now, x);
         send_node(s, x, guests, n);
     }
+    send_ordinary_guest(s, now, guests, n);
     set_caps(s, now, guests, n);
     report(s, now);
     s->has_looked = true;
@@ -329,7 +461,8 @@ void turn_shares_ordered(struct turns *s, vi_time now, const struct turn_msg *m)
 
     struct turn_order order = m->order;
     order.parks &= s->room.parks;
-    if (x->line.owes_answer || order.parks != x->order.parks || !x->is.running)
+    if (x->line.owes_answer || order.parks != x->order.parks || order.saves != x->order.saves ||
+        (x->held && !order.saves) || (!x->is.running && !x->is.is_head_here))
         s->look_at = now;
     take_order(s, x, &order);
     x->times = m->times;
@@ -343,6 +476,27 @@ void turn_shares_stayed(struct turns *s, const struct vi_id *env)
 
     x->is.failures++;
     s->look_at = 0;
+}
+
+bool turns_next_progress(const struct turns *s, unsigned *pos, struct turn_progress *out)
+{
+    while (*pos < s->n_shares) {
+        const struct turn_share *x = &s->share[(*pos)++];
+
+        *out = (struct turn_progress){x->env, x->times.used_s, x->times.waited_s};
+        if (x->is.running)
+            return true;
+    }
+    return false;
+}
+
+void turns_recall(struct turns *s, const struct turn_progress *p)
+{
+    VI_ASSERT(!s->has_looked);
+    struct turn_share *x = share_of(s, &p->env) ? NULL : add_share(s, &p->env);
+
+    if (x)
+        x->times = (struct turn_times){p->used_s, .waited_s = p->waited_s};
 }
 
 struct turn_here turns_here(const struct turns *s, const struct vi_id *env)

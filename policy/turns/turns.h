@@ -27,10 +27,30 @@ struct turn_terms {
     uint32_t priority, shares;
     bool has_rules;  /* so only the host's policy, which knows them, migrates its nodes */
     bool stays_home; /* it is a LAN, whose machines are there */
+    /* Whose share of the domain it uses up: its owner's. Zero: the environment's own. */
+    struct vi_id account;
 
     /* What this domain has promised the environment's home, if that is another domain. */
     bool has_equal_turns;
     double promised_part; /* of each host's CPUs, for all jobs from there together */
+};
+
+/* What keeps the queue from saving a job. The numbers are sent. */
+enum turn_unsaved {
+    TURN_UNSAVED_NONE,
+    TURN_UNSAVED_RELEASE, /* one of its hosts has a release without saving */
+    TURN_UNSAVED_MODE,    /* one of its hosts parks no jobs */
+    TURN_UNSAVED_SILENT,  /* one of its hosts doesn't answer */
+    TURN_UNSAVED_HEAD,    /* its head would give its nodes up */
+    TURN_UNSAVED_ABROAD,  /* its head, or other nodes, may be in another domain */
+    TURN_UNSAVED_PROTECTED,
+    TURN_UNSAVED_DISK, /* others may write to a disk of a node */
+    TURN_UNSAVED_BUSY, /* a node starts, stops, migrates or is being changed */
+    TURN_UNSAVED_FAILED,
+    TURN_UNSAVED_RECENT, /* it has only just been restored */
+    TURN_UNSAVED_SLOW,   /* waiting takes less time */
+    TURN_UNSAVED_LONG,   /* its head wouldn't keep its connections for so long */
+    TURN_UNSAVED_REASONS
 };
 
 struct turn_guest {
@@ -42,6 +62,13 @@ struct turn_guest {
     bool cannot_park; /* under its host's scheduler */
     unsigned vcpus;
     uint64_t kb, disk_kb;
+
+    /* The queue has saved the node, or is saving it, and hasn't ordered it back. */
+    bool is_held;
+    bool is_saved;              /* the node has no domain that runs, and needs `kb` to get one */
+    enum turn_unsaved obstacle; /* of a head: TURN_UNSAVED_HEAD unless Violin has prepared it */
+    bool has_head;              /* the node is known to be in a cluster with a head */
+    uint32_t save_s, restore_s; /* at this host's rates */
 };
 
 struct turns_hooks {
@@ -49,8 +76,8 @@ struct turns_hooks {
     struct envmove_hooks domains;
     /* False: the environment isn't known. */
     bool (*terms)(void *arg, const struct vi_id *env, struct turn_terms *out);
-    /* Lists the guests that run here, and returns their number. The list is valid until the next
-     * call. */
+    /* Lists the guests that run here and those that the queue has saved, and returns their number.
+     * The list is valid until the next call. */
     unsigned (*guests)(void *arg, const struct turn_guest **out);
     /* As in struct policy_config. */
     bool (*next_peer)(void *arg, vi_time now, size_t *pos, struct place_host *out);
@@ -60,6 +87,8 @@ struct turns_hooks {
     bool (*leads_move)(void *arg, const struct vi_id *env);
     /* Has a guest of it been found unable to migrate to that host? It may be NULL. */
     bool (*avoids)(void *arg, const struct vi_id *env, const struct vi_id *host);
+    /* Describes what the job's nodes on this host ask of other hosts. It may be NULL. */
+    void (*needs)(void *arg, const struct vi_id *env, size_t bytes, struct place_request *out);
 };
 
 struct turns_config {
@@ -68,6 +97,9 @@ struct turns_config {
     vi_time period;              /* between the policy's evaluations; all waits are multiples */
     double abroad_kb_s;          /* to another domain, until a job's move has measured that */
     struct turns_hooks hooks;
+    /* A job that has its CPUs migrates at most once in `cooldown`, and to no host that it has left
+     * within `no_return`. */
+    vi_time cooldown, no_return;
 };
 
 /* ---- events and effects ---- */
@@ -95,6 +127,7 @@ enum turns_effect_kind {
     TURNS_FX_PARK,    /* park `guest` (on), or let it run; it is repeated until `guests` shows it */
     TURNS_FX_MIGRATE, /* `guest` of `env` to `peer` */
     TURNS_FX_LEAVE,   /* begin the move of `env` to the domain `peer` */
+    TURNS_FX_SAVE,    /* save `guest` (on), or restore it; only the latter is repeated */
     TURNS_FX_NOTE     /* for people: `env` is parked here for the job `peer` (on), or runs again */
 };
 
@@ -132,8 +165,29 @@ struct turn_here {
 };
 struct turn_here turns_here(const struct turns *s, const struct vi_id *env);
 
+/* Returns whether this host is to send ordinary guests away, whose `is_movable` then counts. */
+bool turns_vacates(const struct turns *s);
+
+/* What a host should store of a job that has nodes there. */
+struct turn_progress {
+    struct vi_id env;
+    uint32_t used_s, waited_s;
+};
+/* Lists that for the jobs, from *pos = 0 on. */
+bool turns_next_progress(const struct turns *s, unsigned *pos, struct turn_progress *out);
+/* Gives a new core what the last one has listed. Call it before the first step. */
+void turns_recall(struct turns *s, const struct turn_progress *p);
+
 /* These are answered by the representative alone. */
-enum turn_state { TURN_RUNS, TURN_STARTS, TURN_MOVES, TURN_PARKED, TURN_WAITS, TURN_STATES };
+enum turn_state {
+    TURN_RUNS,
+    TURN_STARTS,
+    TURN_MOVES,
+    TURN_PARKED,
+    TURN_WAITS,
+    TURN_SAVED, /* from the order to save its nodes until the order to restore them */
+    TURN_STATES
+};
 
 struct turn_row {
     struct vi_id env;
@@ -144,6 +198,15 @@ struct turn_row {
     unsigned nodes, vcpus, hosts;
     uint32_t used_s, waited_s;
     uint32_t until_s; /* until it ends if it runs, and else until it runs; 0: not known */
+    unsigned lost_nodes;
+
+    /* Of a job that waits or is saved. */
+    bool is_stuck;             /* it waits for nothing that will end */
+    struct vi_id waits_for;    /* a job that has the memory which it needs; zero: none */
+    enum turn_unsaved unsaved; /* why that job isn't saved */
+    bool waits_for_idle;       /* that job's nodes are idle */
+    enum place_reason reason;  /* why `unsuited`, a host that has room, doesn't take it */
+    struct vi_id unsuited;
 };
 /* Lists the jobs in their order, from *pos = 0 on. */
 bool turns_next_row(const struct turns *s, unsigned *pos, struct turn_row *out);

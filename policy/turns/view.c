@@ -19,20 +19,38 @@ struct turn_times turn_times_of(const struct turn_job *j)
 static enum turn_state state_of(const struct turn_job *j)
 {
     bool is_placed = j->is_planned || j->answer.is >= ANSWER_PLACING;
-    bool migrates =
-        j->is_planned && (!turn_job_is_wished(j) || j->wish.request.kind == TURN_WISH_MOVE);
+    bool migrates = j->is_planned && (turn_job_is_wished(j) ? j->wish.request.kind == TURN_WISH_MOVE
+                                                            : !j->plans_start);
 
     if (migrates || turn_away_is_leaving(j))
         return TURN_MOVES;
+    if (j->saving.is_ordered)
+        return TURN_SAVED;
+    if (j->shape.saved)
+        return TURN_STARTS;
     if (j->shape.is_active)
         return j->is_parked ? TURN_PARKED : TURN_RUNS;
     return is_placed ? TURN_STARTS : TURN_WAITS;
 }
 
+static void add_hindrance(const struct turn_job *j, struct turn_row *out)
+{
+    const struct turn_hindrance *h = &j->hindrance;
+
+    out->why = j->why;
+    out->is_stuck = h->is_stuck;
+    out->waits_for = h->job;
+    out->unsaved = h->unsaved;
+    out->waits_for_idle = h->is_idle;
+    out->reason = h->reason;
+    out->unsuited = h->host;
+}
+
 bool turn_row_of(const struct turn_job *j, struct turn_row *out)
 {
     const struct turn_times t = turn_times_of(j);
-    if (!j->shape.is_active && !j->wish.is_firm)
+    bool is_listed = j->shape.is_active || j->wish.is_firm || j->saving.is_ordered;
+    if (!is_listed && !j->has_lost_asker)
         return false;
 
     *out = (struct turn_row){.env = j->env,
@@ -42,13 +60,25 @@ bool turn_row_of(const struct turn_job *j, struct turn_row *out)
                              .hosts = j->shape.hosts,
                              .used_s = t.used_s,
                              .waited_s = t.waited_s,
-                             .until_s = t.until_s};
+                             .until_s = t.until_s,
+                             .lost_nodes = j->lost_nodes};
+    if (!is_listed) {
+        *out = (struct turn_row){
+            j->env,         .state = TURN_WAITS,    TURN_WHY_ASKER,  .nodes = j->asked_nodes,
+            j->asked_vcpus, .waited_s = t.waited_s, .is_stuck = true};
+        return true;
+    }
+
     if (turn_away_is_chosen(j))
         out->domain = j->away->chosen->domain;
-    if (out->state == TURN_PARKED)
+    if (out->state == TURN_PARKED || (out->state == TURN_SAVED && j->why == TURN_WHY_JOBS))
         out->parked_for = j->parked_for;
-    if (out->state == TURN_PARKED || out->state == TURN_WAITS)
-        out->why = j->why;
+    if (out->state >= TURN_PARKED)
+        add_hindrance(j, out);
+    else if (out->state == TURN_STARTS && (j->awaits_memory_until || j->shape.saved))
+        out->why = j->shape.saved ? TURN_WHY_RESTORING : TURN_WHY_SAVING;
+    else if (out->state == TURN_RUNS && turn_job_starts_nodes(j) && j->answer.is == ANSWER_WAITS)
+        out->why = j->answer.why; /* of its further nodes */
     if (out->state == TURN_MOVES || out->state == TURN_STARTS)
         out->until_s = 0;
     return true;

@@ -46,8 +46,7 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
         F_CLAMPED(turn_msg, room.all_kb, KB_MOST),
         F_ANY(turn_msg, room.speed),
         F_BOOL(turn_msg, room.parks),
-        F_BOOL(turn_msg, room.takes_nodes),
-        F_ADDED(F_BOOL(turn_msg, room.lacks_parking))),
+        F_BOOL(turn_msg, room.takes_nodes)),
     F_WHEN(turn_msg, kind, IS(TURN_MSG_REPORT),
         F_CLAMPED(turn_msg, report.running, POLICY_GUESTS),
         F_CLAMPED(turn_msg, report.vcpus, CPUS_MOST),
@@ -103,7 +102,33 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
         F_CLAMPED(turn_msg, row.nodes, CPUS_MOST),
         F_CLAMPED(turn_msg, row.vcpus, CPUS_MOST),
         F_UINT(turn_msg, row.hosts, TURN_HOSTS)),
-    F_OPTIONAL(F_BOOL(turn_msg, yields)),
+    F_ADDED(
+        F_WHEN(turn_msg, kind, IS(TURN_MSG_ROOM),
+            F_BOOL(turn_msg, room.lacks_parking),
+            F_ADDED(F_BOOL(turn_msg, room.knows_saving))),
+        F_WHEN(turn_msg, kind, IS(TURN_MSG_REPORT),
+            F_CLAMPED(turn_msg, report.saved, POLICY_GUESTS),
+            F_CLAMPED(turn_msg, report.saved_kb, KB_MOST),
+            F_BOOL(turn_msg, report.is_held),
+            F_CLAMPED(turn_msg, report.save_s, SECONDS_MOST),
+            F_CLAMPED(turn_msg, report.restore_s, SECONDS_MOST),
+            F_UINT(turn_msg, report.obstacle, INT8_MAX),
+            F_BOOL(turn_msg, report.has_head),
+            F_BOOL(turn_msg, report.is_head_here),
+            F_STRUCT(turn_msg, report.needs, place_request_codec)),
+        F_WHEN(turn_msg, kind, IS(TURN_MSG_ORDER),
+            F_BOOL(turn_msg, order.saves),
+            F_NIL_IF_ZERO(turn_msg, order.vacates_to, F_BYTES(turn_msg, order.vacates_to))),
+        F_WHEN(turn_msg, kind, IS(TURN_MSG_WISH),
+            F_CLAMPED(turn_msg, wish.run_time_s, TURN_RUN_TIME_MAX),
+            F_STRUCT(turn_msg, wish.request.needs, place_request_codec)),
+        F_WHEN(turn_msg, kind, IS(TURN_MSG_ANSWER),
+            F_ANY(turn_msg, exact_why),
+            F_UINT(turn_msg, answer.reason, INT8_MAX)),
+        F_WHEN(turn_msg, kind, IS(TURN_MSG_ROW),
+            F_ANY(turn_msg, exact_why),
+            F_ANY(turn_msg, exact_state),
+            F_CLAMPED(turn_msg, row.lost_nodes, CPUS_MOST))),
     F_LATER));
 /* clang-format on */
 
@@ -112,14 +137,50 @@ static enum turn_why *why_in(struct turn_msg *m)
     return m->kind == TURN_MSG_ROW ? &m->row.why : &m->answer.why;
 }
 
+static enum turn_why stand_in_for(enum turn_why why)
+{
+    switch (why) {
+    case TURN_WHY_UNSUITED: return TURN_WHY_GUESTS;
+    case TURN_WHY_SAVING:
+    case TURN_WHY_RESTORING: return TURN_WHY_MEMORY;
+    case TURN_WHY_REFUSED: return TURN_WHY_LIMITS;
+    default: return why < TURN_WHY_LENDER ? why : TURN_WHY_JOBS;
+    }
+}
+
 int turn_encode(const struct turn_msg *m, uint8_t out[TURN_MESSAGE_MAX])
 {
     struct turn_msg sent = *m;
 
-    sent.yields = *why_in(&sent) == TURN_WHY_LENDER;
-    if (sent.yields)
-        *why_in(&sent) = TURN_WHY_JOBS;
+    sent.exact_why = (uint8_t)*why_in(&sent);
+    *why_in(&sent) = stand_in_for(*why_in(&sent));
+    sent.exact_state = (uint8_t)m->row.state;
+    if (m->row.state == TURN_SAVED)
+        sent.row.state = TURN_PARKED;
+
+    int len = encode_as(turn_msg, &sent, out, TURN_MESSAGE_MAX);
+    if (len >= 0)
+        return len;
+
+    /* Stopped nodes on some 60 hosts leave no room for their needs. The asker applies those anyway,
+     * and gives back a place that doesn't suit. */
+    sent.wish.request.needs = (struct place_request){0};
     return encode_as(turn_msg, &sent, out, TURN_MESSAGE_MAX);
+}
+
+/* Replaces what only a later release knows by the nearest that this one does. */
+static void take_exact_values(struct turn_msg *m)
+{
+    if (m->exact_why && m->exact_why < TURN_WHYS)
+        *why_in(m) = m->exact_why;
+    if (m->exact_state && m->exact_state < TURN_STATES)
+        m->row.state = m->exact_state;
+    m->exact_why = m->exact_state = 0;
+
+    if (m->answer.reason >= PLACE_REASONS)
+        m->answer.reason = PLACE_REFUSED;
+    if (m->report.obstacle >= TURN_UNSAVED_REASONS)
+        m->report.obstacle = TURN_UNSAVED_BUSY;
 }
 
 int turn_decode(struct turn_msg *m, const uint8_t *data, size_t len)
@@ -128,9 +189,7 @@ int turn_decode(struct turn_msg *m, const uint8_t *data, size_t len)
     const struct turn_request *r = &m->wish.request;
     bool lacks_shape = r->kind != TURN_WISH_NONE && !(r->nodes && r->vcpus && r->kb);
 
-    if (!err && m->yields && *why_in(m) == TURN_WHY_JOBS)
-        *why_in(m) = TURN_WHY_LENDER;
-    m->yields = false;
+    take_exact_values(m);
     return !err && lacks_shape ? VI_EPROTO : err;
 }
 

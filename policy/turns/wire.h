@@ -20,6 +20,7 @@ struct turn_room {
     bool parks;         /* its mode is `auto`, and it doesn't lack parking */
     bool lacks_parking; /* its scheduler can't park one of its nodes */
     bool takes_nodes;
+    bool knows_saving; /* so it reports heads, and what keeps its nodes from being saved */
 };
 
 /* A host's part in a job's plan. The host only keeps it for the next representative. */
@@ -28,11 +29,11 @@ struct turn_part {
     unsigned had, gets; /* nodes */
 };
 
-/* A job's nodes on one host. */
+/* A job's nodes on one host. Those that the queue has saved count as running without memory. */
 struct turn_report {
     unsigned running;
-    unsigned vcpus; /* of all of them */
-    uint64_t kb;
+    unsigned vcpus;      /* of all of them */
+    uint64_t kb;         /* that the host gains if they stop */
     unsigned node_vcpus; /* the most that one has */
     uint64_t node_kb;
     uint64_t copied_kb; /* if one migrates */
@@ -44,6 +45,15 @@ struct turn_report {
     /* These repeat the last order. */
     struct turn_part part;
     unsigned all_nodes;
+
+    unsigned saved;    /* nodes that are saved, or being restored */
+    uint64_t saved_kb; /* that those need */
+    bool is_held;      /* the host saves the nodes, or keeps them saved, until it is told not to */
+    uint32_t save_s, restore_s; /* of all nodes */
+    enum turn_unsaved obstacle; /* of the nodes, or of the head */
+    bool has_head;              /* the job is known to have one */
+    bool is_head_here;
+    struct place_request needs;
 };
 
 struct turn_order {
@@ -54,6 +64,9 @@ struct turn_order {
     /* While the host has `sends_at` nodes, it migrates one of them there. Zero: none. */
     struct vi_id sends_to;
     unsigned sends_at;
+    bool saves; /* without this, the host restores the nodes that it has saved */
+    /* The host sends small ordinary guests there, which keep the job out. Zero: none. */
+    struct vi_id vacates_to;
 };
 
 /* What a place costs a job and others. */
@@ -69,8 +82,9 @@ struct turn_wish {
     /* Without this it only asks for a quote. With it, it takes a place of at most `most_harm`. */
     bool is_firm;
     double most_harm;
-    bool is_taken;  /* the asker has heard of its place, so it wants no other */
-    bool is_parked; /* MOVE: the nodes that have arrived must wait for the others */
+    bool is_taken;       /* the asker has heard of its place, so it wants no other */
+    bool is_parked;      /* MOVE: the nodes that have arrived must wait for the others */
+    uint32_t run_time_s; /* as the asker knows it; 0: not told */
 };
 
 struct turn_answer {
@@ -84,6 +98,7 @@ struct turn_answer {
         ANSWER_PLACED
     } is;
     enum turn_why why;
+    enum place_reason reason;
     struct turn_quote quote;
     struct vi_id domain;
 };
@@ -117,9 +132,9 @@ struct turn_msg {
     struct turn_answer answer;
     struct turn_place place; /* of a PLACED answer */
     struct turn_row row;
-    /* TURN_WHY_LENDER travels as TURN_WHY_JOBS with this flag, because a host refuses a message
-     * whose reason it doesn't know. Only the encoder and the decoder use it. */
-    bool yields;
+    /* A host refuses a message whose reason or state it doesn't know. So the newer ones travel in
+     * these optional fields, beside a stand-in. Only the encoder and the decoder use them. */
+    uint8_t exact_why, exact_state;
 };
 
 /* The encoder returns the length, the decoder 0, or both an error. */

@@ -32,7 +32,10 @@ static void say(struct turns *s, vi_time now, struct turn_asking *a)
 {
     struct turn_msg m = {TURN_MSG_WISH, a->env, .times.waited_s = a->wish.request.waited_s,
                          .wish = a->wish};
+    struct turn_terms terms;
 
+    if (s->cfg.hooks.terms(s->cfg.hooks.domains.arg, &a->env, &terms))
+        m.wish.run_time_s = terms.run_time_s;
     s->ask_at = turn_sooner(s->ask_at, turn_line_say(s, now, &a->line, TURN_CLIENT, &s->rep, &m));
 }
 
@@ -46,6 +49,8 @@ void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
     bool is_new = r->kind != a->wish.request.kind || r->attempt != a->wish.request.attempt;
     a->renewed = now;
     a->wish.request.waited_s = r->waited_s;
+    if (!a->wish.is_taken) /* an exclusion may have lapsed */
+        a->wish.request.needs = r->needs;
     if (!is_new)
         return;
 
@@ -58,8 +63,8 @@ void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
 
 static bool says_it_fits(const struct turn_answer *a)
 {
-    bool is_for_now =
-        (a->why >= TURN_WHY_JOBS && a->why <= TURN_WHY_LIMITS) || a->why == TURN_WHY_LENDER;
+    bool is_for_now = (a->why >= TURN_WHY_JOBS && a->why <= TURN_WHY_LIMITS) ||
+                      (a->why >= TURN_WHY_LENDER && a->why != TURN_WHY_UNSUITED);
 
     return a->is >= ANSWER_PLACING || (a->is == ANSWER_WAITS && is_for_now);
 }
@@ -110,6 +115,7 @@ void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *env,
         if (a->answer.is == ANSWER_NEVER && !a->has_fitted && now - a->line.stamp >= NEVER_AFTER)
             out->is = TURN_NEVER_FITS;
         out->why = a->answer.why;
+        out->reason = a->answer.reason;
         out->until_s = a->until_s;
     }
 }

@@ -120,12 +120,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct envmove_hooks hooks = {
         .kin = kin, .representative = representative, .env = env, .domains = domains};
-    struct turns *s =
-        turns_new(&(struct turns_config){id_of(0),
-                                         idle_policy(),
-                                         5 * VI_SEC,
-                                         1e5,
-                                         {hooks, terms, guests, next_peer, always, always, NULL}});
+    struct turns *s = turns_new(&(struct turns_config){
+        id_of(0), idle_policy(), 5 * VI_SEC, 1e5,
+        .hooks = {hooks, terms, guests, next_peer, always, .leads_move = always}});
     vi_time now = VI_SEC;
     if (!s)
         return 0;

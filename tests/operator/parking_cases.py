@@ -95,3 +95,97 @@ def other_guests_on_a_jobs_network_are_not_parked(world):
 
     clock.sleep(30)
     assert [node.name for node in nodes_on(host) if node.is_parked] == ["e-1"]
+
+
+# ---- saving
+
+def queue_of(world):
+    return {job["name"]: job for job in call(world.home[1].socket, "queue", {})["jobs"]}
+
+
+def names_on(host):
+    return [node.name for node in nodes_on(host)]
+
+
+def large_job(world, name, run_time):
+    """Only one such job fits into host1's memory."""
+    mib = int(0.6 * next(m["memory_free_mib"] for m in call(world.home[0].socket, "members", {})
+                         if m["name"] == world.home[0].name))
+    return f"env create {name} --guests 1 --kernel vmlinuz --memory {mib} --vcpus {CPUS} --run-time {run_time}"
+
+
+def save_long_for_short(world):
+    host = world.home[0]
+    prepare(world)
+    long, short = large_job(world, "long", "10h"), large_job(world, "short", "3h")
+    must(world, host, long)
+    host.sim(f"load long-1 cpu={100 * CPUS}")
+    clock.sleep(20)
+    must(world, host, short)
+    host.sim(f"load short-1 cpu={100 * CPUS}")
+    assert names_on(host) == ["short-1"] and queue_of(world)["long"]["state"] == "saved"
+
+
+@case
+def a_saved_job_outlives_a_restart_and_is_restored_with_its_turn(world):
+    host = world.home[0]
+    save_long_for_short(world)
+    clock.sleep(300)
+    for each in world.home:
+        each.stop(90)
+    for each in world.home:
+        each.start()
+    clock.sleep(90)
+    assert queue_of(world)["short"]["used_s"] >= 300, "the restart has reset its time"
+    assert names_on(host) == ["short-1"] and queue_of(world)["long"]["state"] == "saved"
+
+    must(world, host, "env stop short")
+    wait_for("the long job runs again", lambda: names_on(host) == ["long-1"], 400, 5)
+    assert nodes_on(host)[0].is_busy, "it has booted instead"
+    wait_for("the queue says so", lambda: queue_of(world)["long"]["state"] == "running")
+
+
+@case
+def a_saved_job_migrates_to_a_host_that_has_become_free(world):
+    host, other, _ = world.home
+    save_long_for_short(world)
+    Path(other.dir, "sim", "host.conf").write_text(Path(host.dir, "sim", "host.conf").read_text())
+    reboot(world, other)
+    wait_for("the long job runs there", lambda: names_on(other) == ["long-1"], 900, 5)
+    assert names_on(host) == ["short-1"] and nodes_on(other)[0].is_busy
+
+
+@case
+def a_start_of_saved_idle_nodes_waits_for_their_turn(world):
+    host = world.home[0]
+    prepare(world)
+    ended, other = large_job(world, "ended", "10m"), large_job(world, "other", "5h")
+    must(world, host, ended)
+    wait_for("its turn is over", lambda: not queue_of(world), 400, 10)
+    must(world, host, other)
+    host.sim(f"load other-1 cpu={100 * CPUS}")
+    clock.sleep(60)
+    assert "idle" in queue_of(world)["ended"]["why"]
+
+    must(world, host, "env start ended")
+    assert names_on(host) == ["ended-1"] and queue_of(world)["other"]["state"] == "saved"
+
+
+@case
+def a_job_with_an_unprepared_head_is_not_saved_and_is_named(world):
+    host = world.home[0]
+    prepare(world)
+    ended = large_job(world, "e", "10m")
+    other = large_job(world, "other", "5h")
+    must(world, host, ended)
+    create_with_xl(world, host)  # It may be the head.
+    wait_for("its turn is over", lambda: not queue_of(world), 400, 10)
+    waiting = Command(host, other)
+    clock.sleep(90)
+
+    why = queue_of(world)["other"]["why"]
+    assert "e, which is idle" in why and "head" in why, why
+    warnings = [text for each in world.home for text in call(each.socket, "status", {})["warnings"]]
+    assert any(why in text for text in warnings), warnings
+    must(world, host, "env stop e")
+    assert waiting.end().ok, str(waiting)

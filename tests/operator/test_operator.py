@@ -119,6 +119,9 @@ def jobs_must_take_turns():
     assert faults("running", "parked", a="0", b="0* 1") == ["only a part of b is parked"]
     assert faults("running", "waiting", a="0", b="") == ["b waits while CPUs are free for it"]
     assert faults("parked", a="0") == ["a is running, but in the queue it is parked"]
+    assert not faults("running", "saved", a="0 1", b="")
+    assert faults("running", "saved", a="0", b="1*") == ["b is saved, but some of its nodes have domains"]
+    assert faults("saved", a="") == ["a is saved, and no job needs its memory"]
 
     assert not faults("parked", a="2*", own="2")
     assert faults("running", a="2", own="2*") == ["own is parked for a visitor"]

@@ -3,6 +3,7 @@ representative. Once the hosts have had the time to notice a mishap, none of thi
 
 - Jobs that aren't parked want more CPUs than their host has.
 - A job is parked or waits while its CPUs are free, or only some of its nodes are parked.
+- A job is saved in part, or for longer than another job has a turn.
 - `violin queue` differs from what the hypervisors show.
 - The other domain's own job is parked or waits, unless that domain has promised the home equal turns. It keeps changing
   this promise, and its CPU share, within which visitors may run beside its job.
@@ -85,10 +86,14 @@ class Scene:
         shown = "parked" if job.parked else "running" if job.nodes else "waiting"
         is_split = len({node.host in self.home for node in job.nodes}) > 1  # Each domain decides for its part.
         are_cpus_kept = any(other["state"] in UNDER_WAY for other in self.rows.values())
+        is_behind_reservation = "reserved" in row.get("why", "")
 
         if row["state"] in UNDER_WAY:
             yield f"{job.name} is {row['state']}", UNDER_WAY_FOR
         if row["state"] in UNDER_WAY or is_split:
+            return
+        if row["state"] == "saved":
+            yield from self.faults_of_saved(job)
             return
         if row["state"] != shown:
             yield f"{job.name} is {shown}, but in the queue it is {row['state']}", WRONG_FOR
@@ -96,8 +101,14 @@ class Scene:
             yield f"only a part of {job.name} is parked", WRONG_FOR
         if job.parked and self.are_free(job, [node.host for node in job.parked]):
             yield f"{job.name} is parked while its CPUs are free", WRONG_FOR
-        if not job.nodes and not are_cpus_kept and self.has_room(job):
+        if not job.nodes and not are_cpus_kept and not is_behind_reservation and self.has_room(job):
             yield f"{job.name} waits while CPUs are free for it", WRONG_FOR
+
+    def faults_of_saved(self, job):
+        if job.nodes:
+            yield f"{job.name} is saved, but some of its nodes have domains", UNDER_WAY_FOR
+        if all(row["state"] == "saved" for row in self.rows.values()):
+            yield f"{job.name} is saved, and no job needs its memory", UNDER_WAY_FOR
 
     def faults_of_lenders(self, job):
         """The lender has only this job, so only visitors can be in its way."""
@@ -192,9 +203,13 @@ class Turns:
             self.give(f"operation cancel {operation['id']}", [host])
         return not operation
 
+    def exists(self, job):
+        """A saved node has no domain, and neither has one that is being restored."""
+        return job.nodes or self.rows.get(job.name, {}).get("state") in ("saved", "starting")
+
     def work(self, job, need_s):
         job.stopped_on, job.worked_s = [], 0
-        while job.worked_s < need_s and job.nodes and not self.world.ending.wait(LOOK_EVERY):
+        while job.worked_s < need_s and self.exists(job) and not self.world.ending.wait(LOOK_EVERY):
             pass
         job.is_ordered = False
 
@@ -262,7 +277,7 @@ class Turns:
 
         for job in list(self.jobs):
             job.nodes = [node for node in nodes if env_of(node.name) == job.name]
-            job.worked_s += LOOK_EVERY * (not job.parked)
+            job.worked_s += LOOK_EVERY * (bool(job.nodes) and not job.parked)
             for node in job.nodes:
                 with contextlib.suppress(*UNREACHABLE):
                     if not node.is_busy:

@@ -140,6 +140,8 @@ static const struct advice all[] = {
      "Repeat the change with `violin guest edit GUEST`. The warning ends after ten minutes, and "
      "`violin history GUEST` keeps it.",
      NULL},
+    {"queue", false, "The job won't run until somebody makes room for it.",
+     "`violin queue` says what is in its way. Stop or migrate that, or cancel the job.", NULL},
     {"rule", false, "Guests may run where the rule was meant to keep them from.",
      "Start or migrate the rule's guests; `violin explain GUEST` says why one stays. To give the "
      "rule up, use `violin env rule ENV --remove N`.",

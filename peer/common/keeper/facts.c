@@ -11,6 +11,7 @@ static const char *const lines[] = {
     [FACT_CLUSTER] = "~cluster=1\n",
     [FACT_KEYED] = "~keyed=1\n",
     [FACT_SINGLE] = "~single=1\n",
+    [FACT_PREPARED] = "~prepared=1\n",
 };
 
 const char *guest_fact_line(enum guest_fact fact)

@@ -12,6 +12,7 @@ enum guest_fact {
     FACT_RELEASED,   /* it was given back to `xl`: see standalone.h */
     FACT_CRASH_ENDS, /* its operator has chosen `destroy` for a crash, which is also the default */
     FACT_CLUSTER,    /* it is the head or a node of a cluster, which its template doesn't say */
+    FACT_PREPARED,   /* it is a head whose seed lets it keep its connections to saved nodes */
     FACT_KEYED,      /* its cluster's head and nodes authenticate their messages with a key */
     FACT_SINGLE      /* `violin guest create` has made it */
 };

@@ -234,6 +234,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_LOST] = "xl",
                                                [WARN_CREATE] = "create",
                                                [WARN_RULE] = "rule",
+                                               [WARN_QUEUE] = "queue",
                                                [WARN_GIVEN] = "given",
                                                [WARN_HALTED] = "halted",
                                                [WARN_EXPOSED] = "unprotected",

@@ -153,6 +153,7 @@ enum warning {
     WARN_LOST,       /* an edit and `xl` have changed a guest, and one of the changes is lost */
     WARN_CREATE,     /* this host has just failed to create a new guest */
     WARN_RULE,       /* a rule is broken, or has no effect */
+    WARN_QUEUE,      /* a job waits for nothing that will end */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */
     WARN_RESTART,    /* changed settings wait for a restart */
     WARNINGS

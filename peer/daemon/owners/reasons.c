@@ -62,9 +62,9 @@ void owner_write_job(struct vi_writer *w, struct vi_reader job)
 
 static void write_row(struct vi_writer *w, struct vi_reader job, bool is_own)
 {
-    static const char *const numbers[] = {"nodes",  "vcpus",    "hosts",  "run_time_s",
-                                          "used_s", "waited_s", "until_s"};
-    char text[DAEMON_NAME];
+    static const char *const numbers[] = {"nodes",  "vcpus",    "hosts",   "run_time_s",
+                                          "used_s", "waited_s", "until_s", "lost_nodes"};
+    char text[DAEMON_NAME], why[OWNERS_VERDICT];
 
     vi_open_map(w);
     put_text(w, "name", is_own ? vi_field_text(job, "name", text, sizeof text) : "(another)");
@@ -75,10 +75,12 @@ static void write_row(struct vi_writer *w, struct vi_reader job, bool is_own)
 
     if (is_own)
         put_text(w, "domain", vi_field_text(job, "domain", text, sizeof text));
-    if (is_own && vi_has_field(job, "parked_for"))
+    if (is_own && vi_has_field(job, "why_without_names"))
+        put_text(w, "why", vi_field_text(job, "why_without_names", why, sizeof why));
+    else if (is_own && vi_has_field(job, "parked_for"))
         put_text(w, "why", queue_why(TURN_WHY_JOBS));
     else if (is_own)
-        put_text_if_any(w, "why", vi_field_text(job, "why", text, sizeof text));
+        put_text_if_any(w, "why", vi_field_text(job, "why", why, sizeof why));
     vi_close(w);
 }
 

@@ -7,6 +7,7 @@
 #include "peer/base/log.h"
 #include "peer/base/text.h"
 #include "peer/daemon/places/peers.h"
+#include "peer/common/keeper/saved.h"
 
 #define REFUSED_FOR (10 * VI_MIN) /* a host may be upgraded, or get storage, meanwhile */
 
@@ -155,4 +156,39 @@ void places_request(void *daemon, const struct vi_id *env, struct place_guest *n
     for (list.n = 0; list.n < nodes->n_exclusions; list.n++)
         list.of[list.n] = nodes->exclusion[list.n];
     request_of(daemon, env, nodes, n, bytes, out);
+}
+
+void places_request_running(struct daemon *d, const struct vi_id *env, size_t bytes,
+                            struct place_request *out)
+{
+    struct place_guest nodes[PLACE_GUESTS];
+    unsigned n = 0;
+
+    list.n = 0;
+    for (const struct hv_guest *g = host_first(d); g && n < PLACE_GUESTS; g = host_next(d, g)) {
+        const struct env *e = envs_of_guest(d, g);
+        if (!e || !vi_id_equal(&e->def.id, env) || g->incoming || g->state == HV_SHUTDOWN)
+            continue;
+
+        const struct kept_guest *kept = keeper_find(d->keeper, &g->uuid);
+        if (kept && kept->is.head)
+            continue;
+
+        nodes[n] = with_rules(d, env, &g->uuid);
+        nodes[n].vcpus = g->vcpus;
+        nodes[n].kb = g->target_kb;
+        nodes[n++].disk_kb = host_disk_space_kb(d, g->disks, g->n_disks);
+        list_refusals(d->places, &g->uuid);
+        places_exclude_cpus(d, g, &list);
+    }
+
+    const struct kept_guest *saved;
+    for (unsigned pos = 0; n < PLACE_GUESTS && (saved = keeper_next(d->keeper, &pos));)
+        if (guest_awaits_turn(&saved->is) && vi_id_equal(&saved->is.env, env) &&
+            !host_guest(d, &saved->is.uuid)) {
+            nodes[n] = with_rules(d, env, &saved->is.uuid);
+            nodes[n++].kb = saved->is.saved.kb;
+            list_refusals(d->places, &saved->is.uuid);
+        }
+    request_of(d, env, nodes, n, bytes, out);
 }

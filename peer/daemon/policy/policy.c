@@ -589,7 +589,7 @@ void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struc
                               .told = told,
                               .soon = err && images_awaited(why),
                               .too_busy = err && handover_was_too_busy(d, guest)};
-    queue_moved(d, guest, err);
+    queue_moved(d, guest, peer, err, ev.soon);
     if (policy_off_moved(d, guest, err, why))
         return;
     if (told && lacks_shared_disk(d, guest, err, why)) {

@@ -129,6 +129,21 @@ bool provision_guest_measure(const struct provision *m, struct provision_guest *
     return true;
 }
 
+/* This host writes the head's seed, so only it knows that the seed prepares the head. Without room
+ * for the fact, the head counts as unprepared. */
+static void note_prepared_head(struct guest_record *g)
+{
+    struct hv_description d;
+    uint8_t encoded[HV_DESCRIPTION_MAX];
+    if (!g->head || hv_description_decode(&d, g->description, g->len) ||
+        !guest_has_fact(d.options, FACT_CLUSTER) || !guest_add_fact(d.options, FACT_PREPARED))
+        return;
+
+    int len = hv_description_encode(&d, encoded, PROVISION_DESCRIPTION);
+    if (len > 0)
+        memcpy(g->description, encoded, g->len = (size_t)len);
+}
+
 static struct provision_guest *new_guest(struct provision *m, vi_time now, const struct vi_id *from,
                                          const struct provision_question *q)
 {
@@ -147,6 +162,7 @@ static struct provision_guest *new_guest(struct provision *m, vi_time now, const
     g->is.disks = q->disks;
     g->is.len = q->len;
     memcpy(g->is.description, q->description, q->len);
+    note_prepared_head(&g->is);
     if (!provision_guest_measure(m, g))
         g->is.len = 0;
     return g;

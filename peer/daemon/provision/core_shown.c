@@ -84,6 +84,9 @@ static struct provision_listed listed(const struct provision *m, vi_time now,
     struct provision_listed l = {g->is->uuid, g->is->number, g->is->head, .state = state_of(m, g)};
     struct hv_description d;
 
+    /* A start asks for the turn of nodes that the queue has saved, and waits until they run. */
+    if (q->committed && q->want == WANT_RUN && l.state == GUEST_RUNNING && guest_awaits_turn(g->is))
+        l.state = GUEST_STOPPED;
     if (!guest_described(g->is, &d))
         return l;
     l.print = provision_spec_hash(&d, &g->is->disks);

@@ -26,6 +26,7 @@ __asm__(".section .rodata\n"
     SCRIPT("seed_names_script")
     ".incbin \"deploy/guest/cluster-names.sh\"\n.byte 0\n"
     SCRIPT("seed_cluster_script")
+    ".incbin \"deploy/guest/cluster-head.sh\"\n"
     TEXT("mkdir -p /usr/local/share/violin/guest\\n")
     HERE_DOCUMENT("/usr/local/share/violin/guest/violin-cluster.py", "violin-cluster.py")
     ".incbin \"deploy/guest/cluster-start.sh\"\n.byte 0\n"

@@ -5,9 +5,11 @@
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/handover/scans.h"
+#include "peer/daemon/host/saved.h"
 
 #define NEW_FOR_MS 10000
 #define REASON     "its job has its turn there"
+#define VACATES    "a job needs the CPUs of its host"
 
 /* ---- the list ---- */
 
@@ -47,6 +49,11 @@ bool queue_has_job_guests(const struct daemon *d)
         if (g->parked || (e && e->migration.run_time_s))
             return true;
     }
+
+    const struct kept_guest *kept;
+    for (unsigned pos = 0; (kept = keeper_next(d->keeper, &pos));)
+        if (guest_awaits_turn(&kept->is))
+            return true;
     return false;
 }
 
@@ -67,7 +74,7 @@ static void describe_running(struct daemon *d, const struct found_guest *found,
     out->vcpus = g->vcpus;
     out->kb = g->target_kb;
     out->is_parked = g->parked;
-    if (!out->is_of_job)
+    if (!out->is_of_job && !turns_vacates(d->queue->core))
         return;
 
     struct guest_status s = guest_status(d->keeper, &g->uuid);
@@ -79,20 +86,83 @@ static void describe_running(struct daemon *d, const struct found_guest *found,
                       queue_is_free_to_go(d, found);
 }
 
+static enum turn_unsaved obstacle_of(struct daemon *d, const struct found_guest *g, bool is_head)
+{
+    char why[QUEUE_REASON];
+    if (is_head)
+        return g->kept && guest_record_has_fact(&g->kept->is, FACT_PREPARED) ? TURN_UNSAVED_NONE
+                                                                             : TURN_UNSAVED_HEAD;
+    if (g->kept && guest_awaits_turn(&g->kept->is))
+        return TURN_UNSAVED_NONE;
+    if (host_guest_protected(d, &g->uuid))
+        return TURN_UNSAVED_PROTECTED;
+
+    int err = host_saving(d)->save_kb_s ? host_check_save(d, &g->uuid, why, sizeof why) : VI_EAGAIN;
+    return !err ? TURN_UNSAVED_NONE : err == VI_EAGAIN ? TURN_UNSAVED_BUSY : TURN_UNSAVED_DISK;
+}
+
+static uint32_t seconds_for(uint64_t kb, uint64_t kb_s)
+{
+    return kb_s ? (uint32_t)((kb + kb_s - 1) / kb_s) : 0;
+}
+
+static void describe_saving(struct daemon *d, const struct found_guest *g, struct turn_guest *out)
+{
+    out->obstacle = obstacle_of(d, g, out->is_head);
+    out->has_head = g->kept && guest_record_has_fact(&g->kept->is, FACT_CLUSTER);
+    out->save_s = seconds_for(out->kb, host_saving(d)->save_kb_s);
+    out->restore_s = seconds_for(out->kb, host_saving(d)->restore_kb_s);
+}
+
+/* Returns whether the queue has saved the guest, or is saving it, or has ordered it back. */
+static bool is_saved_by_queue(const struct guest_record *g)
+{
+    return g->saved.phase != SAVE_NONE && g->saved.by != SAVER_COMMAND && g->want == WANT_RUN;
+}
+
+/* A node that is being saved has its memory until its domain is gone. */
+static bool describe_saved(struct daemon *d, const struct found_guest *g, struct turn_guest *out)
+{
+    const struct guest_record *is = &g->kept->is;
+    const struct env *e = envs_by_id(d, &is->env);
+    struct hv_description description;
+    struct hv_disk disks[HV_DISKS_MAX];
+    if (!guest_described(is, &description))
+        return false;
+
+    *out = (struct turn_guest){g->uuid,
+                               is->env,
+                               .is_of_job = is_of_job(d, e, &g->uuid),
+                               .is_migrating = host_is_moving(d, &g->uuid),
+                               .vcpus = description.vcpus,
+                               .kb = is->saved.kb,
+                               .is_held = guest_awaits_turn(is),
+                               .is_saved = !g->listed || is->saved.phase == SAVE_RESTORED ||
+                                           (guest_is_saved(is) && !guest_awaits_turn(is))};
+    out->disk_kb = host_disk_space_kb(d, disks, found_disks(g, disks));
+    out->is_movable =
+        out->is_held && !g->listed && !handover_off_obstacle(d, is) && queue_is_free_to_go(d, g);
+    describe_saving(d, g, out);
+    return out->is_of_job || out->is_held;
+}
+
 /* A guest that migrates counts at its source until that has destroyed it, and so never nowhere. */
 static bool describe(struct daemon *d, const struct found_guest *g, struct turn_guest *out)
 {
+    if (g->kept && is_saved_by_queue(&g->kept->is))
+        return describe_saved(d, g, out);
+
     bool has_domain = g->listed && g->listed->state != HV_SHUTDOWN;
     const struct env *e = has_domain ? envs_of_found(d, g) : NULL;
     if (!e || g->listed->incoming)
         return false;
 
     *out = (struct turn_guest){g->uuid, e->def.id, .is_of_job = is_of_job(d, e, &g->uuid)};
-    if (out->is_of_job) {
-        out->is_head = is_like_head(d, e, g->listed);
-        out->is_migrating = host_is_moving(d, &g->uuid);
-    }
+    out->is_head = out->is_of_job && is_like_head(d, e, g->listed);
+    out->is_migrating = host_is_moving(d, &g->uuid);
     describe_running(d, g, out);
+    if (out->is_of_job)
+        describe_saving(d, g, out);
     return true;
 }
 
@@ -129,14 +199,50 @@ void queue_park(struct daemon *d, const struct vi_id *guest, bool on)
         (void)h->ops->change(h, g->domid, guest, HV_SET_PARKED, on, on_parked, d);
 }
 
+static void note_saving(struct daemon *d, const struct kept_guest *g, bool on)
+{
+    const struct env *e = envs_by_id(d, &g->is.env);
+    if (!e)
+        return;
+
+    struct event *ev = daemon_event(d, EVENT_OF_TURN, e->def.name,
+                                    on ? "%s is being saved, since another job needs its memory"
+                                       : "%s is being restored",
+                                    g->is.name);
+    event_word(ev, "change", on ? "saved" : "restored");
+    daemon_history(d, ev);
+}
+
+/* The core learns of a failure by the next list, in which the node isn't held. */
+void queue_save(struct daemon *d, const struct vi_id *guest, bool on)
+{
+    struct kept_guest *g = keeper_find(d->keeper, guest);
+    char why[QUEUE_REASON] = "its record can't be written to the host's disk";
+    if (!g || guest_awaits_turn(&g->is) == on)
+        return;
+
+    if (on ? host_save(d, guest, SAVER_QUEUE, why, sizeof why) : keeper_restore(d->keeper, g)) {
+        vi_log(VI_LOG_WARN, "queue", "%s isn't %s: %s", g->is.name, on ? "saved" : "restored", why);
+        return;
+    }
+    note_saving(d, g, on);
+    host_look_again(d);
+}
+
 int queue_migrate(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer)
 {
-    const struct handover_wish wish = {0};
+    const struct hv_guest *g = host_guest(d, guest);
+    const struct handover_wish wish = {.is_awaited = !g};
+    bool is_node = !g || is_of_job(d, envs_of_guest(d, g), guest);
+    const char *reason = is_node ? REASON : VACATES;
     char why[HANDOVER_WHY] = "";
-    int err = handover_start(d, guest, peer, REASON, &wish, NULL, why, sizeof why);
+    int err =
+        g ? handover_start(d, guest, peer, reason, &wish, NULL, why, sizeof why)
+          : handover_start_off(d, guest, peer, HANDOVER_STAYS_OFF, reason, &wish, why, sizeof why);
 
     if (err)
-        vi_log(VI_LOG_WARN, "queue", "a job's node can't migrate to %s: %s",
-               net_member_name(d, peer), why[0] ? why : vi_strerror(err));
+        vi_log(VI_LOG_WARN, "queue", "%s can't migrate to %s: %s",
+               is_node ? "a job's node" : "a guest in a job's way", net_member_name(d, peer),
+               why[0] ? why : vi_strerror(err));
     return err;
 }

@@ -4,10 +4,13 @@
 
 #include <math.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "peer/base/amount.h"
 #include "peer/base/fail.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/places/peers.h"
+#include "peer/daemon/places/places.h"
 
 /* ---- the core's questions ---- */
 
@@ -23,6 +26,8 @@ static bool terms(void *arg, const struct vi_id *id, struct turn_terms *out)
                                .shares = e->def.shares,
                                .has_rules = e->n_rules > 0,
                                .stays_home = env_is_lan(&e->def) || e->attached};
+    if (e->grant.owner[0])
+        vi_id_hash(&out->account, "violin account", e->grant.owner, strlen(e->grant.owner), "", 0);
 
     const struct federation_domain *home =
         envs_is_foreign(d, e) ? federation_find(d, e->def.home) : NULL;
@@ -54,17 +59,26 @@ static bool leads_move(void *arg, const struct vi_id *env)
     return envmove_leads(arg, env);
 }
 
+static void needs(void *arg, const struct vi_id *env, size_t bytes, struct place_request *out)
+{
+    places_request_running(arg, env, bytes, out);
+}
+
 static struct turns_config configured(struct daemon *d)
 {
     struct envmove_config moves;
+    uint64_t hourly_s = 3600 / vi_greater(1, (uint64_t)d->cfg.moves_per_hour);
 
     envmove_settings(d, &moves);
-    return (struct turns_config){.self = d->me.id,
-                                 .policy = d->policy,
-                                 .period = d->cfg.evaluation_period * VI_SEC,
-                                 .abroad_kb_s = moves.bandwidth_kbps,
-                                 .hooks = {moves.hooks, terms, queue_list_guests, next_peer,
-                                           may_wish, leads_move, envmove_avoids}};
+    return (struct turns_config){
+        .self = d->me.id,
+        .policy = d->policy,
+        .period = d->cfg.evaluation_period * VI_SEC,
+        .abroad_kb_s = moves.bandwidth_kbps,
+        .hooks = {moves.hooks, terms, queue_list_guests, next_peer, may_wish, leads_move,
+                  envmove_avoids, needs},
+        .cooldown = (vi_time)vi_greater((uint64_t)d->cfg.cooldown, hourly_s) * VI_SEC,
+        .no_return = d->cfg.no_return * VI_SEC};
 }
 
 /* ---- life ---- */
@@ -78,6 +92,7 @@ int queue_open(struct daemon *d, rpc_forward *forward, char *why, size_t cap)
         return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 
     d->queue->forward = forward;
+    queue_load_times(d);
     envmove_use_turns(d, queue_planned);
     return 0;
 }
@@ -115,13 +130,30 @@ static void stayed(struct daemon *d, const struct vi_id *env)
     step(d, (struct turns_event){TURNS_EV_STAYED, .env = *env});
 }
 
-void queue_moved(struct daemon *d, const struct vi_id *guest, int err)
+/* Returns whether the core has ordered this migration, and forgets that. */
+static bool take_sent(struct queue *q, const struct vi_id *guest)
+{
+    for (struct vi_id *sent = q->sent; sent < q->sent + QUEUE_SENT; sent++)
+        if (vi_id_equal(sent, guest)) {
+            *sent = (struct vi_id){0};
+            return true;
+        }
+    return false;
+}
+
+/* The job's next report then keeps the representative from choosing that host again. */
+void queue_moved(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer, int err,
+                 bool passes)
 {
     struct found_guest g;
+    bool was_ordered = take_sent(d->queue, guest);
     const struct env *e = err && host_find_by_id(d, guest, &g) ? envs_of_found(d, &g) : NULL;
+    if (!e)
+        return;
 
-    if (e)
-        stayed(d, &e->def.id);
+    if (was_ordered && !passes && err != VI_EAGAIN && err != VI_ECANCELED)
+        places_exclude(d, guest, peer, PLACE_FAILED, "");
+    stayed(d, &e->def.id);
 }
 
 int queue_message(struct daemon *d, const struct vi_id *from, const uint8_t *data, size_t len)
@@ -154,15 +186,22 @@ static void note(struct daemon *d, const struct turns_effect *fx)
     daemon_history(d, ev);
 }
 
+static void migrate(struct daemon *d, const struct turns_effect *fx)
+{
+    d->queue->sent[d->queue->n_sent++ % QUEUE_SENT] = fx->guest;
+
+    int err = queue_migrate(d, &fx->guest, &fx->peer);
+    if (err)
+        queue_moved(d, &fx->guest, &fx->peer, err, false);
+}
+
 static void perform(struct daemon *d, const struct turns_effect *fx)
 {
     switch (fx->kind) {
     case TURNS_FX_SEND: calls_tell(d->calls, &fx->peer, CALL_TURNS, fx->data, fx->len); break;
     case TURNS_FX_PARK: queue_park(d, &fx->guest, fx->on); break;
-    case TURNS_FX_MIGRATE:
-        if (queue_migrate(d, &fx->guest, &fx->peer))
-            stayed(d, &fx->env);
-        break;
+    case TURNS_FX_MIGRATE: migrate(d, fx); break;
+    case TURNS_FX_SAVE: queue_save(d, &fx->guest, fx->on); break;
     case TURNS_FX_LEAVE: envmove_take_turn(d, &fx->env, &fx->peer); break;
     case TURNS_FX_NOTE: note(d, fx); break;
     }
@@ -198,6 +237,12 @@ void queue_turn(struct daemon *d, vi_time now)
         const struct turns_effect copy = *fx;
 
         perform(d, &copy);
+    }
+    if (d->queue->has_looked)
+        queue_store_times(d, now);
+    if (now >= d->queue->warns_at) {
+        d->queue->warns_at = now + d->cfg.evaluation_period * VI_SEC;
+        queue_warn(d);
     }
 }
 

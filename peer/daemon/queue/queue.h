@@ -15,8 +15,10 @@ void queue_free(struct daemon *d);
 
 /* After each new list of guests. */
 void queue_guests_listed(struct daemon *d);
-/* At the source: a migration of this guest has ended, with err 0 if the guest has migrated. */
-void queue_moved(struct daemon *d, const struct vi_id *guest, int err);
+/* At the source: a migration of this guest has ended, with err 0 if the guest has migrated.
+ * `passes` says that the destination will soon be able to take it. */
+void queue_moved(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer, int err,
+                 bool passes);
 /* CALL_TURNS, which has no answer. */
 int queue_message(struct daemon *d, const struct vi_id *from, const uint8_t *data, size_t len);
 
@@ -35,9 +37,13 @@ uint32_t queue_drain_cap(struct daemon *d, const struct vi_id *guest);
 /* Does neither a pin, nor protection, a snapshot or other work keep the node on this host? */
 bool queue_is_free_to_go(struct daemon *d, const struct found_guest *g);
 
-/* rpc.c */
+/* reasons.c */
 /* For people, such as "other jobs have the CPUs". */
 const char *queue_why(enum turn_why why);
+/* The same with the filter's reason, if there is one. The text is valid until the next call. */
+const char *queue_verdict_text(const struct turn_verdict *v);
+
+/* rpc.c */
 void queue_do_list(struct daemon *d, struct rpc_call *call);
 
 #endif

@@ -1,51 +1,29 @@
 /* The method `queue`. Only the representative knows all jobs, so other hosts pass the call on. */
 #include "peer/daemon/queue/internal.h"
 
-#include "peer/base/text.h"
-
-const char *queue_why(enum turn_why why)
-{
-    static const char *const texts[TURN_WHYS] = {
-        [TURN_WHY_NONE] = "its place is being chosen",
-        [TURN_WHY_UNANSWERED] = "the domain's representative hasn't answered yet",
-        [TURN_WHY_JOBS] = "other jobs have the CPUs",
-        [TURN_WHY_GUESTS] = "too few CPUs are left by other guests, drains and absent hosts",
-        [TURN_WHY_MEMORY] = "the hosts with free CPUs lack memory",
-        [TURN_WHY_LIMITS] = "the other domain's limits are reached",
-        [TURN_WHY_TOO_MANY_CPUS] = "no allowed domain has so many CPUs for its nodes",
-        [TURN_WHY_TOO_MUCH_MEMORY] = "no allowed domain has so much memory for its nodes",
-        [TURN_WHY_TOO_MANY_HOSTS] =
-            "no allowed domain has so many hosts as its `spread` rule needs",
-        [TURN_WHY_LENDER] = "the lender's own jobs come first",
-        [TURN_WHY_CHANGED] = "other nodes of it have just started or stopped"};
-
-    return texts[why];
-}
+#include <string.h>
 
 static void write_why(struct daemon *d, struct vi_writer *w, const struct turn_row *row)
 {
-    const struct env *other = envs_by_id(d, &row->parked_for);
-    char text[DAEMON_NAME + 80] = "";
+    const struct env *parked_for = envs_by_id(d, &row->parked_for);
+    const struct env *waits_for = envs_by_id(d, &row->waits_for);
+    char why[QUEUE_REASON], without_names[QUEUE_REASON];
 
-    if (other) {
-        put_text(w, "parked_for", other->def.name);
-        vi_text_add(text, sizeof text, "%s has its CPUs", other->def.name);
-        if (row->why == TURN_WHY_LENDER)
-            vi_text_add(text, sizeof text, ", since %s", queue_why(row->why));
-    } else if (row->state == TURN_PARKED || row->state == TURN_WAITS) {
-        vi_text_add(text, sizeof text, "%s", queue_why(row->why));
-    }
-    put_text_if_any(w, "why", text);
+    queue_explain(d, row, true, why);
+    queue_explain(d, row, false, without_names);
+    put_text_if_any(w, "parked_for", parked_for ? parked_for->def.name : NULL);
+    put_text_if_any(w, "waits_for", waits_for ? waits_for->def.name : NULL);
+    put_text_if_any(w, "why", why);
+    if (strcmp(why, without_names) != 0)
+        put_text(w, "why_without_names", without_names);
 }
 
 static void write_job(struct daemon *d, struct vi_writer *w, const struct env *e,
                       const struct turn_row *row)
 {
-    static const char *const states[TURN_STATES] = {[TURN_RUNS] = "running",
-                                                    [TURN_STARTS] = "starting",
-                                                    [TURN_MOVES] = "migrating",
-                                                    [TURN_PARKED] = "parked",
-                                                    [TURN_WAITS] = "waiting"};
+    static const char *const states[TURN_STATES] = {
+        [TURN_RUNS] = "running",  [TURN_STARTS] = "starting", [TURN_MOVES] = "migrating",
+        [TURN_PARKED] = "parked", [TURN_WAITS] = "waiting",   [TURN_SAVED] = "saved"};
     const struct federation_domain *away = federation_find_key(d, &row->domain);
 
     vi_open_map(w);
@@ -63,6 +41,8 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct env *e
     put_uint(w, "waited_s", row->waited_s);
     if (row->until_s)
         put_uint(w, "until_s", row->until_s);
+    if (row->lost_nodes)
+        put_uint(w, "lost_nodes", row->lost_nodes);
     write_why(d, w, row);
     vi_close(w);
 }

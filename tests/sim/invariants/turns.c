@@ -56,19 +56,23 @@ const char *turns_broken(const struct turns *s)
     for (unsigned i = 0; i < b->n_jobs; i++) {
         const struct turn_job *j = b->order[i];
         bool runs = j->shape.is_active && !j->is_parked;
-        bool obeys = j->shape.may_be_parked && !j->has_lost_host && !j->is_planned;
+        bool obeys =
+            j->shape.may_be_parked && (!j->has_lost_host || j->is_broken) && !j->is_planned;
         bool keeps_plan = j->has_turn || !turn_yields(j);
 
-        if (j->is_parked && j->shape.running && !j->shape.may_be_parked)
+        if (j->saving.is_ordered && runs)
+            return "a job counts as running while it is saved";
+        if (j->saving.is_chosen)
+            return "a search for memory has left a job chosen";
+        if (j->is_parked && j->shape.running && !j->shape.may_be_parked && !j->saving.is_ordered)
             return "a job is parked on a host in mode observe";
         for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
             add_use(&running[x->host - b->host], runs && x->is.running ? x->is.vcpus : 0);
             if (is_within_share(j, x))
                 continue;
             add_use(&obedient[x->host - b->host], runs && obeys && x->is.running ? x->is.vcpus : 0);
-            add_use(&planned[x->host - b->host], keeps_plan && x->part.gets > x->part.had
-                                                     ? x->part.gets * j->shape.node_vcpus
-                                                     : 0);
+            add_use(&planned[x->host - b->host],
+                    keeps_plan && x->part.gets > x->part.had ? (unsigned)turn_claim_at(j, x) : 0);
         }
     }
 
@@ -78,6 +82,8 @@ const char *turns_broken(const struct turns *s)
     for (unsigned i = 0; i < b->n_jobs; i++) {
         const struct turn_job *j = b->order[i];
 
+        if (j->saving.is_ordered)
+            continue;
         if (j->is_parked && !j->wish.is_parked && !is_in_others_way(b, j, running))
             return "a job is parked while its CPUs are free";
         if (is_parked_for_visitor(b, j))

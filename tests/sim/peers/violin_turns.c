@@ -45,6 +45,7 @@ static unsigned guests(void *arg, const struct turn_guest **out)
                                        .is_migrating = handover_sends(h->sim->handovers, &uuid) ||
                                                        envmove_holds(h->sim->moves, &uuid),
                                        .is_movable = true,
+                                       .obstacle = TURN_UNSAVED_DISK,
                                        .is_new = w->now - w->env[g->env].created < NEW_FOR,
                                        .vcpus = e->vcpus,
                                        .kb = g->kb,
@@ -87,8 +88,8 @@ void vn_turns_open(struct vn_host *h)
                              .abroad_kb_s = moves.bandwidth_kbps};
 
     vn_moves_configure(h->sim, &moves);
-    c.hooks =
-        (struct turns_hooks){moves.hooks, terms, guests, next_peer, may_wish, leads_move, avoids};
+    c.hooks = (struct turns_hooks){moves.hooks, terms,      guests,          next_peer,
+                                   may_wish,    leads_move, .avoids = avoids};
     h->turns = must_have(turns_new(&c));
 }
 
@@ -202,6 +203,7 @@ static void perform(struct vn_host *h, const struct turns_effect *fx)
         vi_rng_id(&h->sim->who->rng, &leave.id);
         (void)envmoves_step(h->sim->moves, vn_now(h), &leave);
         break;
+    case TURNS_FX_SAVE: /* its guests say that they can't be saved */
     case TURNS_FX_NOTE: break;
     }
 }

@@ -43,7 +43,7 @@ void provision_verdict(void *daemon, const struct vi_id *env, struct provision_v
     struct vi_id key;
 
     queue_verdict(daemon, env, &out->is);
-    out->why = out->is.why == TURN_WHY_NONE ? "" : queue_why(out->is.why);
+    out->why = out->is.why == TURN_WHY_NONE ? "" : queue_verdict_text(&out->is);
     out->domain[0] = '\0';
     for (unsigned i = 0; e && !vi_id_is_zero(&out->is.domain) && i < e->def.n_allowed; i++) {
         federation_domain_key(&key, e->def.allowed[i]);

@@ -48,8 +48,14 @@ static void test_parking_ends_on_all_hosts_if_one_is_cut_off(void **state)
     park_on_hosts_1_and_2();
     cut_off(&w.host[2], true);
     RUN_UNTIL(runs(slow), LEASE + 2 * PERIOD);
-    run_for(2 * VI_MIN);
+    run_for(4 * PERIOD);
     assert_true(runs(slow));
+
+    /* Once that has lasted, the rest of the job gives way to any other, and the queue says so. */
+    run_for(VI_MIN);
+    assert_int_equal(row_at(0, slow).lost_nodes, 1);
+    assert_int_equal(row_at(0, quick).lost_nodes, 1);
+    assert_int_equal(busy_cpus(&w.host[1]), CPUS);
 
     cut_off(&w.host[2], false);
     assert_it_is_parked_again();
@@ -101,11 +107,13 @@ static void test_a_wish_lapses_with_its_host(void **state)
 
     RUN_UNTIL(row_at(0, j).nodes, PERIOD);
     kill_daemon(&w.host[1]);
-    RUN_UNTIL(!row_at(0, j).nodes, LEASE + 2 * PERIOD);
+    RUN_UNTIL(row_at(0, j).why == TURN_WHY_ASKER, LEASE + 2 * PERIOD);
+    run_for(5 * VI_MIN);
+    assert_true(row_at(0, j).why == TURN_WHY_ASKER && row_at(0, j).is_stuck);
 
     /* Its owner has kept how long it has waited. */
     start_daemon(&w.host[1]);
-    RUN_UNTIL(row_at(0, j).waited_s >= LEASE / VI_SEC, 2 * PERIOD);
+    RUN_UNTIL(row_at(0, j).waited_s >= 5 * MINUTE, 2 * PERIOD);
 }
 
 static void test_a_silent_host_gets_no_nodes(void **state)
@@ -369,11 +377,15 @@ static void test_another_domain_only_asks_for_its_own_jobs(void **state)
 
 /* ---- all of it, by the dice ---- */
 
+/* Every third seed has tight memory, and most of its jobs can be saved. */
 static void order_any(unsigned at_home)
 {
     uint32_t need_s = 20U << below(6);
+    bool is_tight = w.seed % 3 == 0;
 
     order((struct job){.nodes = 1 + below(2),
+                       .gib = is_tight ? 10 + below(40) : 1,
+                       .save_s = is_tight ? below(5) : 0,
                        .vcpus = CPUS >> below(3),
                        .run_time_s = below(10) ? need_s * (1 + below(4)) : need_s / 4,
                        .need_s = need_s,

@@ -308,7 +308,7 @@ static void test_an_idle_job_loses_its_turn_and_a_busy_one_gets_it(void **state)
     disturb();
     RUN_UNTIL(is_parked(second), 5 * PERIOD);
     assert_true(runs(first));
-    assert_in_range(row_at(0, first).used_s, 0, 10);
+    assert_in_range(row_at(0, first).used_s, 5 * MINUTE, 7 * MINUTE); /* it was only a pause */
 }
 
 static struct job *define_stopped_on(unsigned host)
@@ -358,11 +358,11 @@ static void test_stopped_nodes_that_crowd_one_host_are_spread(void **state)
     assert_int_equal(j->migrations, 2);
 }
 
-static void test_further_nodes_wait_for_free_cpus_and_park_nobody(void **state)
+static void test_further_nodes_wait_for_a_job_that_comes_first(void **state)
 {
     (void)state;
     open_world(2, 0);
-    struct job *other = begin((struct job){.run_time_s = 9 * HOUR});
+    struct job *other = begin((struct job){.run_time_s = HOUR / 2});
     struct job *j = begin((struct job){.nodes = 2, .vcpus = 4, .run_time_s = HOUR});
 
     run_for(2 * PERIOD);
@@ -531,7 +531,11 @@ static void test_priority_and_shares_change_the_order(void **state)
 static void test_fewer_vcpus_come_first(void **state)
 {
     (void)state;
-    assert_true(passes_a_job_of_an_hour((struct job){.vcpus = 1, .run_time_s = HOUR}));
+    assert_true(passes_a_job_of_an_hour((struct job){.vcpus = CPUS / 2, .run_time_s = HOUR}));
+
+    /* A job that would leave most of the other's CPUs idle counts them as its own. */
+    assert_false(passes_a_job_of_an_hour((struct job){.vcpus = 1, .run_time_s = HOUR}));
+    assert_true(passes_a_job_of_an_hour((struct job){.vcpus = 1, .run_time_s = HOUR / 2}));
 }
 
 /* ---- another domain; its representative is host 1 ---- */
@@ -634,7 +638,7 @@ int main(void)
         WORLD_TEST(test_an_idle_job_loses_its_turn_and_a_busy_one_gets_it),
         WORLD_TEST(test_stopped_nodes_start_where_they_are),
         WORLD_TEST(test_stopped_nodes_that_crowd_one_host_are_spread),
-        WORLD_TEST(test_further_nodes_wait_for_free_cpus_and_park_nobody),
+        WORLD_TEST(test_further_nodes_wait_for_a_job_that_comes_first),
         WORLD_TEST(test_stopped_nodes_migrate_to_free_cpus_before_they_start),
         WORLD_TEST(test_a_cancelled_job_leaves_the_queue),
         WORLD_TEST(test_a_cancelled_job_gives_its_place_back),

@@ -297,8 +297,8 @@ static void test_the_reason_is_an_addition_to_an_older_one(void **state)
 
     (void)state;
     m.answer.why = TURN_WHY_LENDER;
-    assert_int_equal(turn_encode(&m, added), plain_len + 1);
-    assert_memory_equal(plain + 3, added + 3, (size_t)plain_len - 3); /* after the tuple's length */
+    assert_int_equal(turn_encode(&m, added), plain_len);
+    assert_memory_equal(plain, added, (size_t)plain_len - 2); /* before the optional fields */
 }
 
 int main(void)

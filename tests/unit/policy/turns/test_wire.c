@@ -54,6 +54,23 @@ static void draw_room(struct turn_room *r)
     r->speed = (uint32_t)draw_bits(32);
     r->parks = up_to(1);
     r->takes_nodes = up_to(1);
+    r->lacks_parking = up_to(1);
+    r->knows_saving = up_to(1);
+}
+
+static void draw_needs(struct place_request *r, unsigned most_entries)
+{
+    r->n_groups = up_to(2);
+    r->n_entries = up_to(most_entries);
+    for (unsigned i = 0; i < r->n_groups; i++) {
+        r->group[i].guests = up_to(PLACE_GUESTS);
+        r->group[i].vcpus = up_to(TURN_VCPUS);
+        r->group[i].kb = draw_bits(40);
+    }
+    for (unsigned i = 0; i < r->n_entries; i++) {
+        r->entry[i].key = (uint32_t)draw_bits(32);
+        r->entry[i].reason = (uint8_t)up_to(PLACE_REASONS - 1);
+    }
 }
 
 static void draw_report(struct turn_report *r)
@@ -72,6 +89,15 @@ static void draw_report(struct turn_report *r)
     r->failures = (uint32_t)draw_bits(32);
     draw_part(&r->part);
     r->all_nodes = up_to(1024);
+    r->saved = up_to(1024);
+    r->saved_kb = draw_bits(42);
+    r->is_held = up_to(1);
+    r->save_s = up_to(TURN_RUN_TIME_MAX);
+    r->restore_s = up_to(TURN_RUN_TIME_MAX);
+    r->obstacle = up_to(TURN_UNSAVED_REASONS - 1);
+    r->has_head = up_to(1);
+    r->is_head_here = up_to(1);
+    draw_needs(&r->needs, PLACE_ENTRIES);
 }
 
 static void draw_order(struct turn_order *o)
@@ -83,6 +109,8 @@ static void draw_order(struct turn_order *o)
     o->all_nodes = up_to(1024);
     draw_id(&o->sends_to);
     o->sends_at = up_to(1024);
+    o->saves = up_to(1);
+    draw_id(&o->vacates_to);
 }
 
 static void draw_wish(struct turn_wish *w)
@@ -95,11 +123,13 @@ static void draw_wish(struct turn_wish *w)
     w->request.kb = 1 + draw_bits(41);
     w->request.apart = up_to(TURN_NODES);
     draw_place(&w->request.at);
+    draw_needs(&w->request.needs, TURN_NODES - w->request.at.n);
     draw_id(&w->request.domain);
     w->is_firm = up_to(1);
     w->most_harm = up_to(8000) / 8.0;
     w->is_taken = up_to(1);
     w->is_parked = up_to(1);
+    w->run_time_s = up_to(TURN_RUN_TIME_MAX);
 }
 
 static void draw_answer(struct turn_msg *m)
@@ -107,6 +137,7 @@ static void draw_answer(struct turn_msg *m)
     m->answer.attempt = draw_bits(64);
     m->answer.is = up_to(ANSWER_PLACED);
     m->answer.why = up_to(TURN_WHYS - 1);
+    m->answer.reason = up_to(PLACE_REASONS - 1);
     m->answer.quote.speed = (uint32_t)draw_bits(32);
     m->answer.quote.sharing_loss = up_to(3) / 4.0;
     m->answer.quote.hosts = up_to(TURN_NODES);
@@ -122,6 +153,7 @@ static void draw_row(struct turn_row *r)
     r->nodes = up_to(65536);
     r->vcpus = up_to(65536);
     r->hosts = up_to(1024);
+    r->lost_nodes = up_to(65536);
 }
 
 static void draw(struct turn_msg *m, enum turn_kind kind)
@@ -166,6 +198,8 @@ static void assert_bounded(const struct turn_msg *m)
     assert_in_range(m->answer.why, 0, TURN_WHYS - 1);
     assert_in_range(m->row.why, 0, TURN_WHYS - 1);
     assert_in_range(m->row.state, 0, TURN_STATES - 1);
+    assert_in_range(m->answer.reason, 0, PLACE_REASONS - 1);
+    assert_in_range(m->report.obstacle, 0, TURN_UNSAVED_REASONS - 1);
 }
 
 static void test_messages(void **state)
@@ -198,10 +232,9 @@ static void test_a_later_release_may_say_more(void **state)
 
     (void)state;
     draw(&m, TURN_MSG_ROW);
-    m.row.why = TURN_WHY_LENDER; /* a later field follows all of today's optional ones */
     size_t len = encode(&m, bytes);
-    assert_in_range(bytes[0], 0x90, 0x9e); /* a short array */
-    bytes[0]++;
+    assert_int_equal(bytes[0], 0xdc); /* an array whose length is in the next two bytes */
+    bytes[2]++;
     bytes[len++] = 7;
     assert_int_equal(turn_decode(&again, bytes, len), 0);
     assert_memory_equal(&m, &again, sizeof m);

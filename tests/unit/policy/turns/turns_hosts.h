@@ -34,6 +34,8 @@ struct node {
     struct host *host, *goes_to;
     vi_time started_at, arrives_at;
     bool is_head, is_stopped, is_parked;
+    bool is_held, is_saved;
+    vi_time copied_at; /* when its save or its restore is complete; 0: none is under way */
     double cpu_s, denied_s;
 };
 
@@ -47,6 +49,10 @@ struct job {
     unsigned asker; /* a host of its home */
     unsigned apart;
     bool anywhere, is_pinned, is_idle;
+    uint32_t save_s; /* for each node, and as long to restore it; 0: it can't be saved */
+    bool has_prepared_head;
+    char owner;
+    struct place_request needs;
 
     struct vi_id id;
     enum stage stage;
@@ -59,7 +65,7 @@ struct job {
 
     vi_time ordered_at, made_at, ended_at, wrong_since;
     double done_s, parked_s;
-    unsigned parkings, migrations;
+    unsigned parkings, migrations, saves;
 };
 
 struct host {
@@ -69,7 +75,7 @@ struct host {
     struct turns *core; /* NULL: its daemon is dead */
     vi_time booted_at, evaluates_at, due_at, crowded_since;
     vi_time silent_since; /* it is dead or cut off; 0: it isn't */
-    bool is_cut_off, observes;
+    bool is_cut_off, observes, fails_to_save;
     bool is_mute; /* its messages about turns are lost, but it is known to live */
     uint32_t speed, cores;
     unsigned gib, n;
@@ -93,6 +99,7 @@ static struct world {
     struct envmove_limits limits;
     bool has_equal_turns; /* each domain promises these two to each other one */
     double promised_part;
+    vi_time cooldown;
 
     unsigned n_hosts, n_jobs, n_flying;
     unsigned n_bystanders; /* further hosts, of which there are only summaries */
@@ -220,9 +227,24 @@ static inline bool hook_terms(void *arg, const struct vi_id *env, struct turn_te
         *out = (struct turn_terms){.run_time_s = j->run_time_s,
                                    .priority = j->priority,
                                    .shares = j->shares,
+                                   .account = {{(uint8_t)j->owner}},
                                    .has_equal_turns = w.has_equal_turns,
                                    .promised_part = w.promised_part};
     return j;
+}
+
+static inline enum turn_unsaved obstacle_of(const struct node *x)
+{
+    if (x->is_head)
+        return x->job->has_prepared_head ? TURN_UNSAVED_NONE : TURN_UNSAVED_HEAD;
+    return x->job->save_s ? TURN_UNSAVED_NONE : TURN_UNSAVED_PROTECTED;
+}
+
+static inline void hook_needs(void *arg, const struct vi_id *env, size_t bytes,
+                              struct place_request *out)
+{
+    (void)arg, (void)bytes;
+    *out = job_of(env)->needs;
 }
 
 static inline unsigned hook_guests(void *arg, const struct turn_guest **out)
@@ -243,7 +265,12 @@ static inline unsigned hook_guests(void *arg, const struct turn_guest **out)
                                                 .is_movable = !x->job->is_pinned,
                                                 .is_new = w.now - x->started_at < 2 * PERIOD,
                                                 .vcpus = x->job->vcpus,
-                                                .kb = x->job->gib * GIB};
+                                                .kb = x->is_head ? 0 : x->job->gib * GIB,
+                                                .is_held = x->is_held,
+                                                .is_saved = x->is_saved,
+                                                .obstacle = obstacle_of(x),
+                                                .save_s = x->job->save_s,
+                                                .restore_s = x->job->save_s};
     }
     *out = w.listed;
     return n;
@@ -320,6 +347,17 @@ static inline void set_cap(struct node *x, bool on)
     trace(x->host, x->job, on ? "a node is parked" : "a node resumes");
 }
 
+/* A save that is under way is completed, also if the node is ordered back meanwhile. */
+static inline void hold(struct node *x, bool on)
+{
+    assert_true(!on || (x->job->save_s && !x->is_head && !x->goes_to && !x->is_held));
+    trace(x->host, x->job, on ? "a node is to be saved" : "a node is to be restored");
+    x->job->saves += on && x == x->job->node;
+    x->is_held = on;
+    if (on && !x->is_saved && !x->copied_at)
+        x->copied_at = w.now + x->job->save_s * VI_SEC;
+}
+
 static inline void begin_migration(struct node *x, struct host *to)
 {
     assert_true(!x->goes_to && !x->is_head && !x->job->is_pinned && to != x->host);
@@ -354,6 +392,8 @@ static inline void step(struct host *h, struct turns_event ev)
             send_datagram(h, fx);
         else if (fx->kind == TURNS_FX_PARK)
             set_cap(node_on(h, &fx->guest), fx->on);
+        else if (fx->kind == TURNS_FX_SAVE)
+            hold(node_on(h, &fx->guest), fx->on);
         else if (fx->kind == TURNS_FX_MIGRATE)
             begin_migration(node_on(h, &fx->guest), &w.host[number_of(&fx->peer)]);
         else if (fx->kind == TURNS_FX_LEAVE)
@@ -378,12 +418,17 @@ static inline void wish(struct job *j)
          (struct turns_event){TURNS_EV_WISH, .env = j->id, .request = &j->request});
 }
 
+static inline bool has_memory(const struct node *x)
+{
+    return !x->is_stopped && !x->is_saved && !x->is_head;
+}
+
 static inline uint64_t free_kb(const struct host *h)
 {
     uint64_t gib = h->gib - 1;
 
     for (unsigned i = 0; i < h->n; i++)
-        gib -= h->guest[i]->is_stopped || gib < h->guest[i]->job->gib ? 0 : h->guest[i]->job->gib;
+        gib -= !has_memory(h->guest[i]) || gib < h->guest[i]->job->gib ? 0 : h->guest[i]->job->gib;
     return gib * GIB;
 }
 
@@ -422,7 +467,7 @@ static inline void evaluate(struct host *h)
         return;
 
     for (unsigned i = 0; i < h->n; i++)
-        if (!h->guest[i]->is_stopped)
+        if (!h->guest[i]->is_stopped && !h->guest[i]->is_saved)
             guests[s.n_guests++] = describe(h->guest[i]);
     policy_step(h->policy, clock_of(h), &(struct policy_event){POLICY_EV_EVALUATE, .snapshot = s});
     while (policy_effect(h->policy))
@@ -458,8 +503,9 @@ static inline void start_daemon(struct host *h)
                                           .env = hook_env,
                                           .domains = hook_domains};
     const struct turns_hooks hooks = {domains,       hook_terms,      hook_guests, hook_next_peer,
-                                      hook_may_wish, hook_leads_move, NULL};
-    h->core = must_have(turns_new(&(struct turns_config){h->id, h->policy, PERIOD, GIB, hooks}));
+                                      hook_may_wish, hook_leads_move, NULL,        hook_needs};
+    h->core = must_have(turns_new(
+        &(struct turns_config){h->id, h->policy, PERIOD, GIB, hooks, .cooldown = w.cooldown}));
     trace(h, NULL, "its daemon starts");
     evaluate(h);
     disturb();

@@ -68,9 +68,10 @@ static inline void ask_for_turn(struct job *j, enum turn_wish_kind kind)
                                        .nodes = j->nodes,
                                        .vcpus = j->vcpus,
                                        .kb = j->gib * GIB,
-                                       .apart = j->apart};
+                                       .apart = j->apart,
+                                       .needs = j->needs};
     EACH_NODE (j, x)
-        if (x->is_stopped)
+        if (x->is_stopped || x->is_held)
             turn_place_add(&j->request.at, &x->host->id);
         else
             j->request.nodes--;
@@ -165,6 +166,8 @@ static inline void await_turn(struct job *j)
     if (j->verdict.is == TURN_NEVER_FITS) {
         j->is_refused_in_outage = w.now < w.calm_at;
         end_wish(j, IS_REFUSED);
+    } else if (j->verdict.why == TURN_WHY_CHANGED && j->saves) {
+        end_wish(j, EXISTS); /* it has named saved nodes, which run now */
     } else if (j->verdict.is == TURN_HAS_COME) {
         j->stage = IS_MADE;
         j->made_at = w.now + MAKING_TAKES;
@@ -175,7 +178,7 @@ static inline void await_turn(struct job *j)
 static inline void end_migration(struct node *x)
 {
     struct host *from = x->host, *to = x->goes_to;
-    bool fits = x->job->gib * GIB <= free_kb(to);
+    bool fits = x->is_saved || x->job->gib * GIB <= free_kb(to);
 
     x->goes_to = NULL;
     if (!fits || !can_talk(from, to) || happens(w.failing_moves)) {
@@ -191,7 +194,8 @@ static inline void end_migration(struct node *x)
 
 static inline bool computes(const struct node *x)
 {
-    return !x->is_stopped && !x->is_parked && !x->is_head && !x->job->is_idle;
+    return !x->is_stopped && !x->is_parked && !x->is_saved && !x->copied_at && !x->is_head &&
+           !x->job->is_idle;
 }
 
 static inline unsigned busy_cpus(const struct host *h)
@@ -208,7 +212,7 @@ static inline unsigned parked_nodes(const struct job *j)
     unsigned n = 0;
 
     for (unsigned i = 0; i < j->n; i++)
-        n += j->node[i].is_parked;
+        n += j->node[i].is_parked || j->node[i].is_saved || j->node[i].is_held;
     return n;
 }
 
@@ -240,11 +244,51 @@ static inline void compute(struct job *j)
         end_job(j);
 }
 
+/* As the keeper does, it restores a node that isn't held as soon as there is memory. */
+static inline void save_or_restore(struct node *x)
+{
+    if (x->is_saved && !x->is_held && !x->copied_at && !x->goes_to)
+        x->copied_at = w.now + x->job->save_s * VI_SEC;
+    if (!x->copied_at || w.now < x->copied_at ||
+        (x->is_saved && !x->is_held && x->job->gib * GIB > free_kb(x->host)))
+        return;
+
+    x->copied_at = 0;
+    if (x->is_saved)
+        x->is_saved = x->is_held;
+    else if (x->host->fails_to_save)
+        x->is_held = false;
+    else
+        x->is_saved = true;
+    x->is_parked &= !x->is_saved;
+    trace(x->host, x->job, x->is_saved ? "a node is saved" : "a node has its memory");
+    tell_guests(x->host);
+}
+
+static inline unsigned saved_nodes(const struct job *j)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < j->n; i++)
+        n += j->node[i].is_saved;
+    return n;
+}
+
+static inline bool is_swapped(const struct job *j)
+{
+    for (unsigned i = 0; i < j->n; i++)
+        if (j->node[i].copied_at)
+            return true;
+    return false;
+}
+
 static inline void go_on(struct job *j)
 {
     EACH_NODE (j, x)
         if (x->goes_to && w.now >= x->arrives_at)
             end_migration(x);
+    EACH_NODE (j, x)
+        save_or_restore(x);
     if (!migrates(j))
         j->leader = NULL;
 
@@ -296,8 +340,18 @@ static inline unsigned unused_cpus(const struct host *h)
     unsigned cpus = 0;
 
     for (unsigned i = 0; i < h->n; i++)
-        cpus += h->guest[i]->is_parked || h->guest[i]->is_stopped ? 0 : h->guest[i]->job->vcpus;
+        cpus += h->guest[i]->is_parked || h->guest[i]->is_stopped || h->guest[i]->is_saved
+                    ? 0
+                    : h->guest[i]->job->vcpus;
     return cpus < CPUS ? CPUS - cpus : 0;
+}
+
+/* A host's policy keeps a little of the free memory back. */
+static inline unsigned spare_gib(const struct host *h)
+{
+    unsigned gib = (unsigned)(free_kb(h) / GIB);
+
+    return gib > 2 ? gib - 2 : 0;
 }
 
 static inline bool has_free_cpus(struct job *j)
@@ -309,8 +363,28 @@ static inline bool has_free_cpus(struct job *j)
             return false;
     for (const struct host *h = w.host; !j->n && h < w.host + w.n_hosts; h++)
         if (h->domain == w.host[j->asker].domain)
-            seats += (unsigned)fmin(unused_cpus(h) / j->vcpus, (double)(free_kb(h) / GIB / j->gib));
+            seats += (unsigned)fmin(unused_cpus(h) / j->vcpus, spare_gib(h) / j->gib);
     return j->n || seats >= j->nodes;
+}
+
+static inline bool has_free_memory(struct job *j)
+{
+    EACH_NODE (j, x)
+        if (nodes_on(j, x->host) * j->gib > spare_gib(x->host))
+            return false;
+    return true;
+}
+
+/* Returns whether the queue says that it keeps hosts for a job ahead of this one. */
+static inline bool is_behind_reservation(const struct job *j)
+{
+    struct turn_row row;
+
+    EACH_HOST (h)
+        for (unsigned pos = 0; h->core && turns_next_row(h->core, &pos, &row);)
+            if (vi_id_equal(&row.env, &j->id) && row.why == TURN_WHY_RESERVED)
+                return true;
+    return false;
 }
 
 /* `is_any_kept`: CPUs may look free because another job is on its way to them. */
@@ -323,6 +397,16 @@ static inline const char *what_is_wrong(struct job *j, bool is_any_kept)
         if (x->host->domain != j->node[0].host->domain)
             return NULL;
 
+    if (is_swapped(j))
+        return NULL;
+    if (saved_nodes(j) && saved_nodes(j) + heads < j->n)
+        return "is only saved in part";
+    if (is_behind_reservation(j))
+        return NULL;
+    if (saved_nodes(j))
+        return j->is_idle || is_any_kept || !has_free_cpus(j) || !has_free_memory(j)
+                   ? NULL
+                   : "is saved while its CPUs and its memory are free";
     if (parked && parked + heads < j->n)
         return "is only parked in part";
     if (parked && !migrates(j) && has_free_cpus(j))
@@ -346,7 +430,7 @@ static inline void watch(void)
         if (h->silent_since || h->is_mute || h->observes)
             disturb();
     EACH_JOB (j)
-        is_any_kept |= j->stage == IS_MADE || migrates(j);
+        is_any_kept |= j->stage == IS_MADE || migrates(j) || is_swapped(j);
 
     bool is_calm = w.now >= w.calm_at;
     EACH_HOST (h)
