@@ -18,6 +18,7 @@ MIB = int(os.environ.get("MEMORY", 1024))
 AIMS = {"idle": 0.2, "lammps": 0.5, "full": 1.05}
 CASES = os.environ.get("CASES", " ".join(AIMS)).split()
 RATES = os.environ.get("RATES", "500 2000").split()
+FILLED_MIB = MIB - MIB // 8 - (96 if MIB > 512 else 64)  # the kernel needs the rest, and more for huge pages
 ATOM_BYTES = 700  # that LAMMPS takes for each
 CGROUP = "/sys/fs/cgroup/bench"
 DEFINITIONS = {"s": "on the host's clock, which counts an instruction of Xen, dom0 or the guest as a nanosecond",
@@ -43,9 +44,9 @@ def limit_storage(host, mb_s):
 def load(host, guest, case):
     """Programs are stopped afterwards, since they would share the host's one CPU with dom0."""
     if case == "idle":
-        host.await_line(guest, "pages 99999 | head -n 1", r"pages \d+ 1 ")
+        host.await_line(guest, f"pages {FILLED_MIB} | head -n 1", r"pages \d+ 1 ")
     elif case == "full":
-        host.await_line(guest, "pages 99999 >/dev/hvc0 &", r"pages \d+ 1 ")
+        host.await_line(guest, f"pages {FILLED_MIB} >/dev/hvc0 &", r"pages \d+ 1 ")
         host.await_line(guest, "killall -STOP pages", "")
     else:
         cells = round((MIB / 2 * 2**20 / ATOM_BYTES / 4) ** (1 / 3))
@@ -88,7 +89,7 @@ def compare(host, report, case, ramdisk):
     words = "rootfstype=ramfs" if case == "lammps" else ""
     host.make_node(case, MIB, ramdisk, words)
     if case == "idle":
-        host.violin(f"env stop {case} --force --yes")
+        host.violin(f"env stop {case} --force")
         boot_s, _ = measured(host, f"violin env start {case} && answers {case}-1")
         report.add(case, "violin", "boot", "s", [boot_s])
     load(host, case + "-1", case)

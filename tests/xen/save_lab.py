@@ -38,7 +38,7 @@ class Host(TimedHost):
 
     @property
     def memory(self):
-        return DOM0_MEM + self.guests_mib + 128
+        return DOM0_MEM + self.guests_mib + 256
 
     def make_disk(self):
         with open(self.disk, "wb") as f:
