@@ -44,7 +44,7 @@ def limit_storage(host, mb_s):
 def load(host, guest, case):
     """Programs are stopped afterwards, since they would share the host's one CPU with dom0."""
     if case == "idle":
-        host.await_line(guest, f"pages {FILLED_MIB} | head -n 1", r"pages \d+ 1 ")
+        host.await_line(guest, f"pages {FILLED_MIB} | head -n 1; echo ended", r"pages \d+ 1 .*ended")
     elif case == "full":
         host.await_line(guest, f"pages {FILLED_MIB} >/dev/hvc0 &", r"pages \d+ 1 ")
         host.await_line(guest, "killall -STOP pages", "")

@@ -43,7 +43,7 @@ def node():
     host.begin("domu.cpio")
     host.make_node("job", MIB, words="writes=xvda:5", options="--disk 8M")
     host.await_line(NODE, f"pages {HELD_MIB} >/dev/hvc0 &", f"pages {HELD_MIB} ")
-    host.await_line(NODE, "killall -STOP pages; pages 9999 | head -n 1", r"pages \d\d\d 1 ")
+    host.await_line(NODE, "killall -STOP pages; pages 9999 | head -n 1; echo ended", r"pages \d\d\d 1 .*ended")
 
 
 @fact
@@ -58,7 +58,7 @@ def goes_on():
     large, pages = map(int, last_in_log(r"(\d+) of (\d+) pages are in superpages"))
     assert pages >= MIB * 256 and large > 0.95 * pages, (large, pages)
     assert_goes_on()
-    host.await_line(NODE, "pages 9999 | head -n 1", r"pages \d\d\d 1 0")
+    host.await_line(NODE, "pages 9999 | head -n 1; echo ended", r"pages \d\d\d 1 0.*ended")
     return {**figures, "superpages_pct": round(100 * large / pages)}
 
 
