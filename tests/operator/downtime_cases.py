@@ -28,14 +28,14 @@ def busy_guest(world, dirty, options=""):
     return source
 
 
-def pv_guest(world, options=""):
+def pv_guest(world, options="", name="pv"):
     """It can't migrate live."""
     source = slow_down(world.home[0])
     must(world, source, f"env create e --guests 1 {DISKLESS} {options}")
     bring(world, "e-1", world.home[1])
     must(world, source, "env migration e --packing no")
     bridge = wait_for("its bridge", lambda: call(source.socket, "env.show", {"name": "e"})["bridge"])
-    source.sim(f"create name=pv type=pv memory=32 maxmem=32 used=32 mac=00:16:3e:00:00:01 bridge={bridge}")
+    source.sim(f"create name={name} type=pv memory=32 maxmem=32 used=32 mac=00:16:3e:00:00:01 bridge={bridge}")
     clock.sleep(NOTICED)
     return source
 
@@ -205,7 +205,7 @@ def a_drain_suspends_a_node_that_is_too_busy_when_parked(world):
 
 @case
 def a_drain_suspends_a_pv_node_for_its_copy(world):
-    source = pv_guest(world, "--run-time 10h")
+    source = pv_guest(world, "--run-time 10h", "e-2")
     must(world, source, f"drain {source.name} --wait")
     assert LIMIT_S < last_migration(source)["pause_s"] <= NODE_LIMIT_S and not failed_migrations(world)
 
