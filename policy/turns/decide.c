@@ -541,6 +541,18 @@ static bool fit_nodes(struct decision *d, struct turn_quote *out)
     return fits;
 }
 
+/* Keeps the memory of a quote for new nodes from the jobs behind. They would take it before the
+ * asker has said yes, and parking doesn't give it back. */
+static void offer_quote(struct decision *d, const struct turn_quote *q)
+{
+    struct turn_host *h;
+
+    d->j->answer = (struct turn_answer){.is = ANSWER_QUOTE, .quote = *q};
+    if (d->j->wish.request.kind == TURN_WISH_MAKE)
+        EACH_BOOKED_HOST(d->b, h)
+    h->free_kb -= turn_kb_of(d->j, h->picks);
+}
+
 static void place_for_asker(struct decision *d)
 {
     struct turn_job *j = d->j;
@@ -554,7 +566,7 @@ static void place_for_asker(struct decision *d)
              : may_save && fit_by_saving(d))
         take_picks(d);
     else if (fits)
-        j->answer = (struct turn_answer){.is = ANSWER_QUOTE, .quote = q};
+        offer_quote(d, &q);
     else
         answer(j, ANSWER_WAITS);
 }

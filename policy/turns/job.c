@@ -321,7 +321,8 @@ static void count_time(struct turn_job *j, double passed_s)
     if (j->shape.is_active && !j->is_parked && !is_arriving) {
         j->used_s += passed_s;
         j->seen.used_s += passed_s;
-    } else if (j->shape.is_active || (turn_job_is_wished(j) && !j->is_planned)) {
+    } else if (j->shape.is_active || j->has_lost_asker ||
+               (turn_job_is_wished(j) && !j->is_planned)) {
         j->waited_s += passed_s;
         j->wasted_s += j->is_wasted ? passed_s : 0;
         /* A visitor that leaves an offer unused doesn't wait for this domain. */

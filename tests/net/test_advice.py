@@ -26,6 +26,7 @@ ELSEWHERE = {
     "grant": "net/test_owners.py the warning ends",
     "primary": "operator/off_cases.py the warnings end",
     "qemu": "net/test_owners.py no QEMU of an owner",
+    "queue": "operator/parking_cases.py the warning ends",
     "guarantee": "net/test_guarantees.py the warning ends",
     "oom": "net/test_growth.py a kill is an event and a warning",
     "halted": "net/test_survive.py is paused, because this host doesn't reach",

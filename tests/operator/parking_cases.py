@@ -189,3 +189,5 @@ def a_job_with_an_unprepared_head_is_not_saved_and_is_named(world):
     assert any(why in text for text in warnings), warnings
     must(world, host, "env stop e")
     assert waiting.end().ok, str(waiting)
+    wait_for("the warning ends", lambda: not any(why in text for each in world.home
+                                                 for text in call(each.socket, "status", {})["warnings"]))
