@@ -249,7 +249,12 @@ static void file_sought(struct keeper *k, struct kept_guest *g, int err)
     } else if (guest_is_being_saved(&g->is) && err == VI_ENOTFOUND) {
         snprintf(g->save.failure, sizeof g->save.failure, "it has ended before it was saved");
         enter(k, g, SAVE_NONE);
-    } else if (err == VI_ENOTFOUND) { /* so its paused domain is a whole one */
+    } else if (err == VI_ENOTFOUND) {            /* so its paused domain is a whole one */
+        if (g->is.saved.fault == SAVE_MISSING) { /* an earlier process's restore has taken it */
+            g->is.saved.fault = SAVE_INTACT;
+            g->is.want = WANT_RUN;
+            g->starting = true;
+        }
         enter(k, g, SAVE_RESTORED);
     } else {
         g->save.is_beside_file = !err;

@@ -44,6 +44,12 @@ bool guests_discard(struct daemon *d, struct rpc_call *call, const struct meant 
         return true;
     if (!guests_may_begin(d, call, m, JOB_FORCED_STOP))
         return false;
+
+    /* The keeper destroys only the domains of guests that Violin has made. */
+    bool would_leave_domain =
+        m->kept->busy && guest_is_saved(&m->kept->is) && m->kept->is.origin != ORIGIN_MADE;
+    if (would_leave_domain)
+        return rpc_refuse(call, VI_EAGAIN, "%s is being restored: try again in a moment", m->name);
     if (keeper_discard(d->keeper, m->kept))
         return rpc_refuse(call, VI_EIO, "%s stays as it is: %s", m->name, store_error(d->store));
 

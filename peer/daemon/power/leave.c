@@ -293,11 +293,23 @@ static bool any_is_being_removed(const struct daemon *d, vi_time now)
     return false;
 }
 
+/* A save stamps the guest's disks after its domain has gone. */
+static bool any_is_being_saved(const struct daemon *d)
+{
+    const struct kept_guest *g;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (guest_is_being_saved(&g->is))
+            return true;
+    return false;
+}
+
 /* Only with a new list of guests is it known that all have gone. */
 static bool is_clear(const struct daemon *d, unsigned here)
 {
     return !here && host_hypervisor_there(d) && host_recovered(d) && host_guests(d)->known &&
-           host_guests(d)->asked > d->power->time.since && !any_migrates(d);
+           host_guests(d)->asked > d->power->time.since && !any_migrates(d) &&
+           !any_is_being_saved(d);
 }
 
 void power_do_leave(struct daemon *d, struct rpc_call *call)

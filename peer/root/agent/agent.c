@@ -267,6 +267,7 @@ static void drop_peer(struct agent *a)
     agent_fence_end_lane(a);
     agent_end_streams(a);
     agent_disk_forget(a);
+    saved_peer_gone(a->saved);
     set_presence(a, HV_PEER_GONE);
 }
 

@@ -22,6 +22,9 @@ struct saved_guests *saved_open(uv_loop_t *loop, const struct saved_config *conf
 /* Call it just before the hypervisor and the disks are closed. Operations end with VI_ECANCELED, as
  * the loop runs on. s may be NULL. */
 void saved_close(struct saved_guests *s);
+/* Ends the saves and restores that haven't begun. The next peer orders them again, and might give
+ * up on a save that would later destroy its guest's domain. s may be NULL. */
+void saved_peer_gone(struct saved_guests *s);
 
 /* These own `stream`, and may call `done` before they return. */
 void saved_save(struct saved_guests *s, uint32_t domid, const struct vi_id *uuid, hv_done *done,

@@ -22,6 +22,16 @@ static bool sync_disk(const char *path)
     return is_synced;
 }
 
+/* The qemu-nbd of a qcow2 file outlives the domain, and writes its cached tables when its device is
+ * flushed. Left to itself, it would change the file after the stamp. */
+static bool sync_server(struct disks *disks, const struct disk_record *record)
+{
+    char device[DISK_PATH];
+
+    return !disk_is_qcow2(record) || disk_host_device(disks, &record->id, false, device, NULL, 0) ||
+           sync_disk(device);
+}
+
 static bool add_disk(struct vi_id *stamp, const struct disk_record *record, const char *path)
 {
     const struct vi_id before = *stamp;
@@ -53,7 +63,9 @@ int saved_stamp(struct disks *disks, const struct hv_description *guest, enum st
             continue;
         if (!disks || !disk_host_true_copy(disks, &k->id, &record, path))
             return vi_fail(VI_ESTATE, why, SAVED_WHY, "its disk %s isn't on this host", k->vdev);
-        if ((moment != STAMP_LATER && !sync_disk(path)) || !add_disk(stamp, &record, path))
+
+        bool is_synced = moment == STAMP_LATER || (sync_server(disks, &record) && sync_disk(path));
+        if (!is_synced || !add_disk(stamp, &record, path))
             return vi_fail(VI_EIO, why, SAVED_WHY, "its disk %s can't be read or synced: %s",
                            k->vdev, strerror(errno));
 

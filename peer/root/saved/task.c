@@ -172,6 +172,21 @@ void saved_task_await_turn(struct saved_task *t, saved_step *then)
     give_turns(t->s);
 }
 
+static void give_up(struct saved_task *t)
+{
+    saved_task_end(t, VI_ECANCELED, "the peer has ended");
+}
+
+void saved_peer_gone(struct saved_guests *s)
+{
+    for (struct saved_task *t = s ? s->tasks : NULL; t; t = t->next)
+        if (t->turn == TURN_AWAITED) {
+            t->turn = TURN_NONE;
+            t->then = give_up;
+            go_on_soon(t);
+        }
+}
+
 void saved_task_measure(struct saved_task *t, struct saved_rate *rate)
 {
     if (t->turn != TURN_TAKEN)
