@@ -207,7 +207,9 @@ static void inherit(const struct turns *s, vi_time now, struct turn_job *j, stru
         j->saving.since = now;
         j->saving.wants_turn |= m->report.is_active;
     }
-    if (now - j->known_since > turn_lease(s))
+    /* A head keeps its job in the book while the hosts of all nodes are silent. */
+    bool is_back = m->report.running && !j->shape.running && !j->is_planned;
+    if (now - j->known_since > turn_lease(s) && !is_back)
         return;
 
     j->saving.wants_turn |= m->report.is_active;

@@ -46,7 +46,7 @@ static void prepare_hosts(struct turn_book *b)
     b->top_speed = b->widest = b->cpus = 0;
     memset(b->most_nodes, -1, sizeof b->most_nodes);
     memset(b->most_alone, -1, sizeof b->most_alone);
-    b->n_reserved = b->n_reserved_holds = 0;
+    b->n_reserved = b->n_reserved_holds = b->n_stuck = 0;
     b->has_reserved_hosts = false;
 
     for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++) {

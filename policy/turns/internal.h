@@ -301,7 +301,7 @@ struct turn_book {
     int most_nodes[TURN_VCPUS + 1];
     int most_alone[TURN_VCPUS + 1]; /* the same without any job */
     /* Within a decision: the jobs so far that wait, and what they are expected to take. */
-    unsigned n_reserved, n_reserved_holds;
+    unsigned n_reserved, n_reserved_holds, n_stuck;
     bool has_reserved_hosts;
     struct turn_hold reserved[TURN_RESERVED * TURN_NODES], hold[TURN_HOLDS];
     struct place_allocation allocation[TURN_HOSTS];

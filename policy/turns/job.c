@@ -380,6 +380,8 @@ static void end_turn_if_over(vi_time now, struct turn_job *j)
 void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double passed_s)
 {
     count_time(j, fmin(passed_s, (double)(now - j->known_since) / VI_SEC));
+    if (now - j->abroad_at >= turn_lease(s)) /* the lender's last word may have been lost */
+        j->abroad = (struct turn_row){0};
     follow_asker(s, now, j);
     forget_silent_hosts(s, now, j);
     sum_up(s, j);

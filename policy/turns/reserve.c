@@ -192,8 +192,10 @@ void turn_reserve(struct turn_book *b, unsigned position, bool parks)
     if (from_s <= 0)
         from_s = turn_forecast_s(b, position, false);
 
-    b->n_reserved++;
+    /* The bound saves forecasts. Jobs that wait for nothing that will end mustn't use it up. */
     j->hindrance.is_stuck = !isfinite(from_s);
+    b->n_stuck += j->hindrance.is_stuck;
+    b->n_reserved += !j->hindrance.is_stuck || b->n_stuck > 4 * TURN_RESERVED;
     if (j->hindrance.is_stuck)
         j->until_s = 0;
     if (j->hindrance.is_stuck || from_s <= 0)
