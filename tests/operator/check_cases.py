@@ -20,7 +20,7 @@ import limit_cases  # noqa: E402, F401
 import name_cases  # noqa: E402, F401
 import off_cases  # noqa: E402, F401
 import parking_cases  # noqa: E402, F401
-import saved_move_cases  # noqa: E402, F401
+import saved_cases  # noqa: E402, F401
 import server_cases  # noqa: E402, F401
 import site_cases  # noqa: E402, F401
 import size_cases  # noqa: E402, F401

@@ -1,11 +1,12 @@
-"""Cases in which a saved guest migrates."""
+"""Cases with saved guests, most of which migrate."""
 from pathlib import Path
 
+from burst_cases import reboot
 from command import Command
 from mishaps import lose_power
 from observe import domains_on
 from saving import files_on
-from scripts import SMALL, await_log, case, create_on, ended, fail_with, host_of, hosts_of, must
+from scripts import SMALL, await_log, case, crash, create_on, ended, fail_with, host_of, hosts_of, must
 from stage import call, clock, wait_for
 from world import await_start
 
@@ -114,3 +115,24 @@ def a_saved_guest_outlives_a_power_cut_at_each_step_of_its_migration(world):
 
             wait_for("it starts", lambda: ended(world, Command(source, "guest start e-1")).ok, 60, 5)
             assert_goes_on(world, host_of(world, "e-1"))
+
+
+@case
+def the_daemon_restarts_while_saves_wait_for_their_turn(world):
+    """The agent runs six at once, and these take minutes."""
+    host, nodes = world.home[0], 14
+    with Path(host.dir, "sim", "host.conf").open("a") as settings:
+        settings.write("save=1\n")
+    reboot(world, host)
+    for other in world.home[1:]:
+        must(world, host, f"drain {other.name} --wait")
+    must(world, host, f"env create e --guests {nodes} {SMALL}")
+    for domain in domains_on(host):
+        host.sim(f"load {domain['name']} used=58")
+
+    command = Command(host, "env stop e --save")
+    clock.sleep(5)
+    crash(host)
+    clock.sleep(400)
+    ended(world, command)
+    assert len(files_on(host)) == nodes
