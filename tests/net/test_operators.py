@@ -63,6 +63,8 @@ def one_record_of_a_failure():
     [r] = wait_for("it is over", lambda: h3.json("history", "large", "--kind", "move")["records"], 60)
     assert r["kind"] == "failed" and "stays here" in r["text"] and h3.json("history", "large")["summary"]["failed"] == 1, r
     assert r["text"] in h3.violin("history", "large").stdout
+    for h in lab.hosts:  # or a summary with that guest could follow one without it, which looks like the present
+        wait_for(f"{h.name} knows of it", lambda h=h: knows_the_room(h), 60)
     h3.sim("destroy large")
     wait_for("it is gone", lambda: "large" not in [g["name"] for g in h3.json("guests")], 60)
 

@@ -22,6 +22,11 @@ void logdirty_begin(uint32_t domid, int stream_fd)
     scans = 0;
 }
 
+void unused_begin(xc_interface *xch, uint32_t domid, uint32_t flags)
+{
+    (void)xch, (void)domid, (void)flags;
+}
+
 void logdirty_end(void)
 {
 }
