@@ -10,7 +10,7 @@ $(MANPAGES): $(BUILD)/man/violin-%.7: %.md deploy/doc/man.sh
 	$(Q)deploy/doc/man.sh $< > $@.new && mv $@.new $@
 
 # The manual links to these, so they are installed beside it.
-LINKED_PAGES := tests/bench/README.md deploy/guest/README.md $(wildcard peer/daemon/*/rules.md policy/*/rules.md xen/*/rules.md)
+LINKED_PAGES := peer/architecture.md policy/handover/README.md xen/simulated/README.md tests/bench/README.md deploy/guest/README.md $(wildcard peer/daemon/*/rules.md policy/*/rules.md xen/*/rules.md)
 
 # A file of deploy/ that names installed ones: its name there, its mode, its place below PREFIX.
 prefixed = sed 's,@PREFIX@,$(PREFIX),g' deploy/$(1) | install -D -m $(2) /dev/stdin $(DESTDIR)$(PREFIX)/$(3)
