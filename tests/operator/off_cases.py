@@ -172,4 +172,6 @@ def hosts_warn_of_a_revived_disk_when_a_link_returns(world):
 
     world.lab.cut(pairs, False)
     wait_for("both warn", lambda: warns_of_two_copies(first) and warns_of_two_copies(second), 180, 1)
+    fail_with(ended(world, Command(second, f"drain {second.name} --wait")), "newer primary copy")
+    must(world, second, f"undrain {second.name}")
     assert running_on(second) == ["e-1"] and running_after_reboot(world, second) == []

@@ -33,6 +33,7 @@ struct host_saved {
 struct host {
     vi_time next_room, next_count; /* room.c */
     bool state_is_full;
+    bool shuts_down; /* pins.c */
     const struct host_hooks *hooks;
     struct agent_client *agent;
     struct hypervisor *hv;

@@ -4,6 +4,8 @@
 #include "peer/base/index/lists.h"
 #include "peer/common/keeper/standalone.h"
 #include "peer/daemon/host/lookup.h"
+#include "peer/daemon/host/pins.h"
+#include "peer/daemon/host/primaries.h"
 
 /* Each `why` fits into POLICY_WHY and HOSTVIEW_WHY. */
 static const struct host_pin configured = {"it is pinned by its host's configuration",
@@ -19,6 +21,15 @@ static const struct host_pin differing = {"a disk of it differs from its standby
 static const struct host_pin on_partition = {
     "its partition would keep old data under its name",
     "stop the scripts that read it, and use `violin migrate GUEST HOST --yes`"};
+
+/* A migration would make its older copy look like the newer one. */
+static const struct host_pin superseded = {"another host has a newer primary copy of its disk",
+                                           "remove one copy with `violin disk remove`"};
+
+void host_pins_shut_down(struct daemon *d)
+{
+    d->host->shuts_down = true;
+}
 
 static bool has_partition(const struct daemon *d, const struct vi_id *guest)
 {
@@ -43,5 +54,10 @@ const struct host_pin *host_pinned(const struct daemon *d, const struct vi_id *g
         return &released;
     if (d->host->hooks->copies_differ(d, guest))
         return &differing;
-    return has_partition(d, guest) ? &on_partition : NULL;
+    if (g && host_runs_on_superseded(d, &g->is))
+        return &superseded;
+
+    /* A shutdown saves other guests that stay, but not a protected one. */
+    bool must_leave = d->host->shuts_down && host_guest_protected(d, guest);
+    return !must_leave && has_partition(d, guest) ? &on_partition : NULL;
 }

@@ -42,7 +42,7 @@ const struct codec primary_copies_codec = CODEC(primary_copies, CODEC_UNBOUNDED,
 /* ---- this host's copies ---- */
 
 /* Returns NULL if the disk has no primary copy here. A migration settles its own disks. */
-static const struct disk_info *own_primary(struct daemon *d, const struct vi_id *disk)
+static const struct disk_info *own_primary(const struct daemon *d, const struct vi_id *disk)
 {
     const struct disk_info *k = host_disk(d, disk);
     struct handover_view unused;
@@ -190,7 +190,8 @@ static void ask(struct daemon *d, vi_time now, struct primaries_peer *p)
 /* ---- starting ---- */
 
 /* Returns the member whose copy supersedes a disk of the guest, with that disk in *own; or NULL. */
-static struct primaries_peer *find_successor(struct daemon *d, const struct hv_description *guest,
+static struct primaries_peer *find_successor(const struct daemon *d,
+                                             const struct hv_description *guest,
                                              const struct disk_info **own)
 {
     for (struct primaries_peer *p = LIST_FIRST(&d->host->primaries); p; p = LIST_NEXT(p, link))
@@ -212,6 +213,18 @@ bool host_is_superseded(struct daemon *d, const struct hv_description *guest, ch
                  "on the older one",
                  net_member_name(d, &p->host), own->record.name);
     return p != NULL;
+}
+
+bool host_runs_on_superseded(const struct daemon *d, const struct guest_record *guest)
+{
+    const struct primaries_peer *p = LIST_FIRST(&d->host->primaries);
+    const struct disk_info *own;
+    struct hv_description desc;
+
+    while (p && !p->n_rivals) /* which is rare, and spares the decoding for each guest */
+        p = LIST_NEXT(p, link);
+    return p && host_guest(d, &guest->uuid) && guest_described(guest, &desc) &&
+           find_successor(d, &desc, &own);
 }
 
 static bool has_movable_disk(const struct hv_description *guest)

@@ -38,7 +38,10 @@ void host_primaries_free(struct daemon *d);
  * cap is 0. */
 bool host_is_superseded(struct daemon *d, const struct hv_description *guest, char *why,
                         size_t cap);
-/* Asks the same before a start. The starter calls again while it gets WRITERS_UNKNOWN. */
+/* Returns whether the guest has a domain here, and such a disk. */
+bool host_runs_on_superseded(const struct daemon *d, const struct guest_record *guest);
+/* Asks whether a disk is superseded before a start. The starter calls again while it gets
+ * WRITERS_UNKNOWN. */
 enum run_writers host_primaries_poll(struct daemon *d, const struct hv_description *guest,
                                      char *why, size_t cap);
 

@@ -9,6 +9,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/daemon/host/pins.h"
 #include "peer/daemon/host/saved.h"
 
 #define EVERY    (1 * VI_SEC)
@@ -260,6 +261,7 @@ static void begin(struct daemon *d, vi_time now, uint64_t within_s)
 {
     d->power->leaving = true;
     guests_host_shuts_down(d);
+    host_pins_shut_down(d);
     d->power->time = (struct leaving_time){now, now + (vi_time)within_s * VI_SEC};
     d->power->next = 0;
     d->power->migrated = now;
