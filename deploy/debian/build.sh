@@ -20,7 +20,7 @@ if git -C "$root" rev-parse HEAD >/dev/null 2>&1; then
     fi
     commit=$(git -C "$root" rev-parse --short=7 HEAD)
     version=$version+git$(git -C "$root" rev-list --count HEAD).$commit
-    before_release=$(git -C "$root" rev-list 9381db3b^..0b65f928^ | cut -c1-7 | paste -s -d' ') # see violin.preinst
+    before_release=$(git -C "$root" rev-list 526b7712^..53778e4e^ | cut -c1-7 | paste -s -d' ') # see violin.preinst
     date=$(git -C "$root" log -1 --format=%cD)
     from="Built from commit $commit."
     if [ -n "$(git -C "$root" status --porcelain --untracked-files=no)" ]; then # each such build may differ

@@ -6,7 +6,7 @@ import hashlib, json, os
 from answers import kept, missing
 from harness import main, test
 from lab import Lab, run, wait_for
-from releases import RELEASED, steps, upgrade
+from releases import RELEASED, release_offers, steps, upgrade
 from rivals import rivals
 from traffic import __file__ as traffic
 
@@ -170,7 +170,8 @@ def made_by_the_release():
     h1.violin("env", "rule", "physics", "never", "mover", h2.name)
     h1.violin("env", "limit", "physics", "500")
     h1.violin("env", "allow", "physics", "mars")
-    h3.violin("env", "apply", os.path.join(lab.dir, "web.env"), timeout=180)
+    maker = h1 if release_offers("--operate", "invite") else h3  # only host1 has that right
+    maker.violin("env", "apply", os.path.join(lab.dir, "web.env"), timeout=180)
     path = os.path.join(h1.dir, "kernel")  # not vmlinuz, which guests use: 7f67843 may list that twice after a restart
     with open(path, "wb") as f:
         f.write(hashlib.shake_128(b"kernel").digest(1 << 20))

@@ -11,7 +11,7 @@ import msgpack
 
 from answers import missing
 from harness import main, needs, test
-from lab import ROOT, Lab, run, wait_for
+from lab import Lab, run, wait_for
 from releases import RELEASED
 from rivals import rivals
 from sshd import make_key
@@ -107,6 +107,7 @@ env create two --guests 1 --head --kernel vmlinuz --memory 64
 env create two --guests 1 --head=here --kernel vmlinuz --memory 64
 env create two --guests x
 env jobs --json
+queue --json
 env apply DIR/web.env --check --json
 env apply DIR/web.env --check
 env apply DIR/nosuch
@@ -302,10 +303,8 @@ BY_KIND = (".records[].numbers.",)  # the hosts' loads decide which kinds there 
 BY_TIMING = {"unfederate": (".warnings",), "usage": (".missing[]", ".usage[].owner")}
 calls = [line.split() for line in CALLS.split("\n") if line]
 COMMANDS = re.findall(r"^    '([a-z -]+)'\) args=", run(RELEASED, "manual", "bash-completion").stdout, re.M)
-# The release did these without a question, and the changelog names each.
-NEED_YES_NOW = ("env remove", "image remove", "guest remove", "guest forget", "guest restore --replace", "guest snapshot --remove",
-                "env snapshot --remove", "handover resolve", "revoke")
-FALLS_SHORT_NOW = "env protect web --disks --witnesses 3 --json"  # A domain of one host has too few witnesses.
+NEED_YES = ("env remove", "image remove", "guest remove", "guest forget", "guest restore --replace", "guest snapshot --remove",
+            "env snapshot --remove", "handover resolve", "revoke")
 
 
 @functools.cache
@@ -328,8 +327,8 @@ def assert_none_lasts(test_name, differences):
     assert not said, "\n".join(said)
 
 
-def needs_yes_now(words):
-    return any(words[0] == line.split()[0] and set(line.split()) <= set(words) for line in NEED_YES_NOW)
+def needs_yes(words):
+    return any(words[0] == line.split()[0] and set(line.split()) <= set(words) for line in NEED_YES)
 
 
 def call(host, words):
@@ -337,16 +336,13 @@ def call(host, words):
     there = new if host is old else old
     values = {"CARD": cards[there], "THERE": there.name, "KEY": KEY}
     words = [values.get(w, w.replace("DIR/", host.dir + "/")) for w in words]
-    if host is new and needs_yes_now(words):
+    if needs_yes(words):
         words.append("--yes")
     follows = words[0] == "monitor" or words[0] == "events" and {"--follow", "-f"} & set(words)
     try:
         r = host.violin(*words, check=False, timeout=3 if follows else 120)
     except subprocess.TimeoutExpired:
         return ENDLESS, "", ""
-    if host is new and " ".join(words) == FALLS_SHORT_NOW:
-        assert r.returncode == 4, r
-        return 0, r.stdout, r.stderr
     return r.returncode, r.stdout, r.stderr
 
 
@@ -366,10 +362,6 @@ def each_command_keeps_its_options():
         wrong += [f"{c} --{name}" for letter, name, value in options_of(RELEASED, c)
                   if not any((n, v) == (name, value) and letter in ("", its) for its, n, v in now)]
     assert not wrong, wrong
-
-    with open(os.path.join(ROOT, "deploy", "CHANGELOG.md")) as f:
-        changelog = f.read()
-    assert not [line for line in NEED_YES_NOW if f"`{line}`" not in changelog]
 
 
 def lines_of_the_manual():

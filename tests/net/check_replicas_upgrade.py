@@ -103,14 +103,9 @@ def a_recovery_of_the_release_is_safe_from_its_home():
     """once the receiver is upgraded; the home's choice works as before"""
     written = lost_site.lose_and_recover(home, receiver)
     upgrade_beside_guests(receiver)
-    if HOST_BY_HOST:  # the release starts the originals by itself
-        home.start()
-        wait_for("both warn", lambda: all(lost_site.warns(h, "recovery") for h in lab.hosts), 120)
-        wait_for("the originals run", lambda: running_on(home) == GUESTS)
-        wait_for("the home sees the other copies", lambda: receiver.name in order(home, "guests --all"), 120)
-    else:
+    if not HOST_BY_HOST:
         home.program = lab.program
-        lost_site.come_back(home, receiver)
+    lost_site.come_back(home, receiver)
     order(home, "env stop shop")
     order(home, "guest remove shop-1 --yes")
     fails(home, "env resize shop 1 --yes", "the originals are removed")

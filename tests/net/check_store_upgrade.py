@@ -75,8 +75,8 @@ def the_package_refuses_beside_an_older_host():
     said = package_says(installed)
     if HOST_BY_HOST:
         assert not said, said
-        for version, is_refused in ("0.6.0+5d6e7f8", True), ("0.6.0+0b65f92", False), ("0.10.0+9999999", False):
-            said = package_says(f"""{installed} | sed 's/"0.6.0"/"{version}"/g'""")
+        for version, is_refused in ("0.7.0+5d6e7f8", True), ("0.7.0+53778e4", False), ("0.10.0+9999999", False):
+            said = package_says(f"""{installed} | sed 's/"0.7.0"/"{version}"/g'""")
             assert (f"host2 ({version})" in said) == bool(said) == is_refused, said
     else:
         assert "host2 (" in said and "host1" not in said and "systemctl stop violin" in said, said

@@ -3,14 +3,15 @@
 # A domain of the latest is upgraded host by host. For the others, all hosts stop, and this program opens what they have stored.
 # Each release has the checks of this folder for what it could store.
 .PHONY: check-upgrade check-upgrade-latest
-LATEST  := 0b65f928
-EARLIER := f6a4215 7f67843 0773e67 441c426 bab61bb
+LATEST  := 53778e4e
+EARLIER := f6a4215 7f67843 0773e67 441c426 bab61bb 0b65f928
 CHECKS_f6a4215   := domain_upgrade store_upgrade auto_upgrade
 CHECKS_7f67843   := domain_upgrade store_upgrade auto_upgrade protected_upgrade
 CHECKS_0773e67   := store_upgrade protected_upgrade site_upgrade
 CHECKS_441c426   := store_upgrade protected_upgrade site_upgrade snapshots_upgrade
 CHECKS_bab61bb   := store_upgrade protected_upgrade site_upgrade snapshots_upgrade replicas_upgrade
-CHECKS_$(LATEST) := protected_upgrade domain_upgrade interface upgrade replicas_upgrade site_upgrade snapshots_upgrade store_upgrade
+CHECKS_0b65f928  := store_upgrade protected_upgrade site_upgrade snapshots_upgrade replicas_upgrade
+CHECKS_$(LATEST) := protected_upgrade domain_upgrade interface upgrade jobs_upgrade replicas_upgrade site_upgrade snapshots_upgrade store_upgrade
 $(BUILD)/released/%/violin: | need-upgrade
 	$(Q)mkdir -p $(@D)/source
 	$(Q)git archive $* | tar x -C $(@D)/source
