@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/amount.h"
+#include "peer/base/array.h"
 #include "peer/base/assert.h"
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
@@ -29,6 +30,13 @@ static const struct vi_id *uuid_of_node(const struct provision_job *j, unsigned 
                                                                  : NULL;
 }
 
+/* A file's `spread` or `together` may name a guest that is no node. The order has only that guest's
+ * host, whose id then stands for the guest. */
+static bool names_other_guest(const struct provision_rule *r)
+{
+    return r->kind != POLICY_RULE_PIN && r->kind != POLICY_RULE_NEVER && !vi_id_is_zero(&r->host);
+}
+
 /* A rule of the file has no number yet. */
 static struct policy_rule rule_of_file(const struct provision_job *j,
                                        const struct provision_rule *r)
@@ -38,6 +46,8 @@ static struct policy_rule rule_of_file(const struct provision_job *j,
     for (unsigned i = 0; i < r->n; i++)
         if (uuid_of_node(j, r->number[i]))
             policy_rule_tag(uuid_of_node(j, r->number[i]), rule.guest[rule.n++]);
+    if (names_other_guest(r) && rule.n < ARRAY_SIZE(rule.guest))
+        policy_rule_tag(&r->host, rule.guest[rule.n++]);
     return rule;
 }
 
@@ -55,7 +65,7 @@ static struct policy_place place_of(const struct provision_job *j, const struct 
 static struct policy_rules rules_of(const struct provision *m, const struct provision_job *j)
 {
     static struct policy_rule rule[POLICY_RULES + PROVISION_RULES];
-    static struct policy_place at[POLICY_PLACES + 2 * (PROVISION_GUESTS + 1)];
+    static struct policy_place at[POLICY_PLACES + PROVISION_RULES + 2 * (PROVISION_GUESTS + 1)];
     const struct policy_rules *known =
         m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
     struct policy_rules all = {.rule = rule, .place = at};
@@ -80,6 +90,9 @@ static struct policy_rules rules_of(const struct provision *m, const struct prov
     for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
         if (j->census.taken[i]) /* a host without guests of the environment knows no places */
             at[all.n_places++] = place_of(j, &j->census.by[i].uuid, &j->census.by[i].host);
+    for (const struct provision_rule *r = j->spec.rule; r < j->spec.rule + j->spec.n_rules; r++)
+        if (names_other_guest(r))
+            at[all.n_places++] = place_of(j, &r->host, &r->host);
     for (unsigned i = 0; known && i < known->n_places; i++)
         at[all.n_places++] = known->place[i];
     return all;
@@ -301,7 +314,7 @@ static int has_no_host(const struct provision_job *j, const struct provision_ite
                        last_said(j, t)[0] ? last_said(j, t) : "its hosts lack the memory");
 
     if (rule[0])
-        snprintf(why, sizeof why, "%s keeps it from the hosts where there is room", rule);
+        snprintf(why, sizeof why, "%.110s keeps it from the hosts where there is room", rule);
     else if (!last_said(j, t)[0] && j->turn.n_excluded)
         return vi_fail(VI_EFULL, out, PROVISION_WHY, "%s",
                        j->turn.excluded[j->turn.n_excluded - 1].text);
