@@ -301,6 +301,22 @@ bool envmove_would_take(struct daemon *d, const struct vi_id *uuid)
            !host_has_snapshots(d, g->disks, g->n_disks);
 }
 
+/* Their sources may have let them go, while this host's list doesn't show them running yet. */
+static unsigned count_arriving(const struct daemon *d, const struct vi_id *env)
+{
+    struct handover_view v;
+    unsigned n = 0;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
+        const struct hv_guest *g = host_guest(d, &v.guest->uuid);
+        bool is_owned = v.state == HANDOVER_DEST_OWNED || v.state == HANDOVER_DEST_RUNNING;
+
+        n += is_owned && !v.over && !v.undecided && !v.guest->off &&
+             vi_id_equal(&v.guest->env, env) && g && g->incoming;
+    }
+    return n;
+}
+
 /* Guests that don't run at this instant, but will. A move would otherwise leave them behind. */
 static unsigned count_interrupted(struct daemon *d, const struct vi_id *env)
 {
@@ -359,7 +375,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                 home, out);
     quotas_add_granted(d, home, &out->of_home);
     if (is_for_one_env)
-        out->more += count_interrupted(d, env_id);
+        out->more += count_interrupted(d, env_id) + count_arriving(d, env_id);
 
     bool takes_guests = !host_draining(d) && host_hypervisor_there(d);
     if (!vi_id_is_zero(home) && !takes_guests)
