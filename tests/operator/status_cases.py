@@ -200,6 +200,7 @@ def another_mode_is_a_warning(world):
     for domains_order in False, True:
         for host in world.home:
             must(world, host, "mode --domain auto" if domains_order else "mode auto")
+        clock.sleep(5)  # or an order for the domain that is still on its way would overrule the next one
         must(world, second, "mode observe")
         clock.sleep(200)
         assert "the mode is `observe` here" in warnings_of(second) and "mode" not in warnings_of(first)
