@@ -176,7 +176,8 @@ def a_partition_leaves_only_after_a_yes():
         assert "would keep old data" in h1.violin("migrate", "part", check=False).stderr
         h1.violin("delegate", "host3", "operate")
         for host in h1, h3:
-            wait_for("it asks first", lambda: f"{device} can't be renamed" in host.violin("migrate", "part", "host2", check=False).stderr)
+            wait_for("it asks first", lambda: f"{device} can't be renamed"
+                     in host.violin("migrate", "part", "host2", check=False).stderr)
             assert lab.where("part") == [h1]
 
         h1.violin("migrate", "part", "host2", "--yes", timeout=240)

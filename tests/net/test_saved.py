@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Saved guests on real peers: `stop --save` and `start`, what is refused between them, and what becomes of the files."""
-import glob, os
+"""Saved guests on real peers: `stop --save` and `start`, what is refused in between, and what becomes of the files."""
+import glob
+import os
 
 from harness import main, test
 from lab import NO_POOL, Lab, call, wait_for
@@ -17,7 +18,8 @@ for h in lab.hosts:
 lab.form()
 for h in lab.hosts:
     wait_for("load is known", lambda h=h: all("memory_free_mib" in m for m in h.json("members")), 60)
-h1.violin("env", "create", "job", "--guests", "2", "--spread", "--kernel", "vmlinuz", "--disk", "1M", "--memory", "64", timeout=120)
+h1.violin("env", "create", "job", "--guests", "2", "--spread", "--kernel", "vmlinuz", "--disk", "1M", "--memory", "64",
+          timeout=120)
 NODES = ["job-1", "job-2"]
 HOME = next(h for h in lab.hosts if h.sim_guest("job-1"))
 
@@ -28,7 +30,8 @@ def files():
 
 def states():
     """The column STATE of the list."""
-    return [line.split()[3] for line in sorted(h1.violin("guest", "list").stdout.splitlines()) if line.startswith("job-")]
+    return [line.split()[3] for line in sorted(h1.violin("guest", "list").stdout.splitlines())
+            if line.startswith("job-")]
 
 
 def refused(*words, says):
@@ -65,7 +68,8 @@ def nodes_are_saved_and_restored():
 def a_saved_guest_stays_as_it_is():
     """changes are refused until `--force` discards its memory"""
     save("job-1")
-    for words in (["guest", "set", "job-1", "--vcpus", "2"], ["guest", "rename", "job-1", "other"], ["disk", "grow", "job-1-xvda", "2M"],
+    for words in (["guest", "set", "job-1", "--vcpus", "2"], ["guest", "rename", "job-1", "other"],
+                  ["disk", "grow", "job-1-xvda", "2M"],
                   ["disk", "detach", "job-1-xvda"]):
         refused(*words, says="job-1 is saved")
     assert h1.json("guest", "stop", "job-1", "--force")["changed"]

@@ -78,8 +78,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_guest_is_saved_if_a_failure_leaves_time_to_power_off),
-        cmocka_unit_test(test_waits_for_a_host), cmocka_unit_test(test_a_migration_goes_on),
-        cmocka_unit_test(test_is_asked_again),   cmocka_unit_test(test_head_comes_last),
-        cmocka_unit_test(test_paused),           cmocka_unit_test(test_waits_for_removal)};
+        cmocka_unit_test(test_waits_for_a_host),
+        cmocka_unit_test(test_a_migration_goes_on),
+        cmocka_unit_test(test_is_asked_again),
+        cmocka_unit_test(test_head_comes_last),
+        cmocka_unit_test(test_paused),
+        cmocka_unit_test(test_waits_for_removal)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
