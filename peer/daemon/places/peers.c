@@ -5,8 +5,7 @@
 
 static bool one_peer(const struct daemon *d, const struct gossip_summary *s, struct place_host *out)
 {
-    out->id = s->id;
-    out->age = s->age;
+    *out = (struct place_host){.id = s->id, .age = s->age};
     return !vi_id_equal(&s->id, &d->me.id) && !policy_summary_decode(&out->load, s->bytes, s->len);
 }
 

@@ -27,6 +27,7 @@ static bool next_load(void *arg, size_t *pos, struct place_host *out)
         if (!policy_summary_decode(&out->load, s.bytes, s.len)) {
             out->id = s.id;
             out->age = s.age;
+            out->planned = 0;
             return true;
         }
     return false;

@@ -42,6 +42,7 @@ bool balancer_summary(const struct balancers *all, unsigned reader, unsigned of,
         out->id = h->id;
         out->load = h->said[which % BALANCER_SUMMARIES].load;
         out->age = all->now - at;
+        out->planned = 0;
         return true;
     }
     return false;

@@ -50,8 +50,7 @@ static void one_guest(struct vn_host *h, struct policy_guest *p, const struct gu
 static bool one_peer(const struct vn_host *h, const struct gossip_summary *s,
                      struct place_host *out)
 {
-    out->id = s->id;
-    out->age = s->age;
+    *out = (struct place_host){.id = s->id, .age = s->age};
     return !vi_id_equal(&s->id, &h->sim->who->id) &&
            !policy_summary_decode(&out->load, s->bytes, s->len);
 }
