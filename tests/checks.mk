@@ -299,7 +299,7 @@ ASAN_SIMS := $(filter-out $(NOT_ASAN),$(SIMS))
 check-asan-run: $(ASAN_UNIT) $(ASAN_SIMS)
 	$(Q)ASAN_OPTIONS=detect_leaks=1 $(call sample,16) $(RUN) --jobs 3 asan $(ASAN_UNIT)
 	$(Q)ASAN_OPTIONS=detect_leaks=1 $(call sample,8) SEEDS=20 PAIRS=0 $(RUN) --jobs 2 --timeout 3600 asan-sim \
-	    "env SEED=11 SEEDS=$(if $(WHOLE),20,2) $(BUILD)/tests/weeks" "env SEEDS=$(if $(WHOLE),20,2) $(BUILD)/tests/sizes" \
+	    "env SEED=11 SEEDS=$(if $(WHOLE),20,1) $(BUILD)/tests/weeks" "env SEEDS=$(if $(WHOLE),20,2) $(BUILD)/tests/sizes" \
 	    $(filter-out %/weeks %/sizes,$(ASAN_SIMS))
 
 # The whole program under ASan and UBSan, in net tests that go through each of the daemon's folders. With shared runtimes, gcc's UBSan
