@@ -318,7 +318,7 @@ check-asan-net-run: $(BUILD)/faults/violin
 # What has threads of its own, under TSan.
 THREADED := $(patsubst %,$(BUILD)/unit/%,overlay/datapath/test_datapath overlay/datapath/test_paths overlay/datapath/test_via \
     overlay/datapath/test_isolation overlay/bulk/test_bulk overlay/bulk/test_ways overlay/bulk/test_resume overlay/pack/test_pack \
-    peer/base/cipher/test_cipher peer/daemon/images/test_digest \
+    peer/base/test_cipher peer/daemon/images/test_digest \
     peer/daemon/core/test_journal xen/disks/test_host xen/disks/test_relay xen/disks/test_copier xen/disks/test_qemu_server xen/simulated/test_disks)
 check-tsan-run: $(THREADED) $(BUILD)/violin
 	$(Q)$(call sample,8) VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) tsan $(THREADED) "$(PYTHON) tests/net/test_threads.py"

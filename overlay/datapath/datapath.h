@@ -123,7 +123,7 @@ void datapath_set_table(struct datapath *d, struct switch_table *t);
 void datapath_set_keys(struct datapath *d, const struct mesh_keys *k);
 /* Sets the TAP of an environment, and takes ownership of `fd`, which must be non-blocking. -1
  * closes the TAP and its queues. `vnet`: its kernel was tested to handle superframes correctly
- * (peer/root/agent/tap_check.h). */
+ * (peer/root/agent/bridges/tap_check.h). */
 void datapath_set_tap(struct datapath *d, const struct vi_id *env, int fd, bool vnet);
 /* Shows the bridge that this MAC address is behind the environment's TAP now, by a frame as QEMU
  * and Xen send it for a guest that has migrated: a reverse ARP request (RFC 903). */

@@ -1,4 +1,4 @@
-/* Noise's ciphers and nonces for peer/base/cipher/cipher.h. See aead.h. */
+/* Noise's ciphers and nonces for peer/base/cipher.h. See aead.h. */
 #include "overlay/session/aead.h"
 
 #include "peer/base/err.h"

@@ -4,7 +4,7 @@
 #define OVERLAY_AEAD_H
 
 #include "overlay/session/noise.h"
-#include "peer/base/cipher/cipher.h"
+#include "peer/base/cipher.h"
 
 /* One key in one direction, which one thread at a time may use. Set it to zero before use. */
 struct aead_key {

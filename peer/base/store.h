@@ -111,7 +111,7 @@ enum store_kind {
     STORE_EXPIRED = 103,    /* a guest that an end date has stopped: peer/daemon/owners/restart.c */
     STORE_RECOVERY = 120,   /* of an environment from its replicas: peer/daemon/apart/claim.h */
     STORE_SELFTEST = 156,   /* what one has made: peer/daemon/operations/selftests.c */
-    STORE_SEEN = 161,       /* another host's guests: peer/daemon/remote/seen/seen.c */
+    STORE_SEEN = 161,       /* another host's guests: peer/daemon/remote/roster/seen.c */
     STORE_PACES = 15,       /* what the latest migrations have taken: policy/handover/pace.h */
     STORE_STANDS_IN = 18,   /* a copy that runs for its original: peer/daemon/handover/copies.c */
     STORE_AGES = 19,        /* since when the guests have run here: peer/daemon/host/ages.c */

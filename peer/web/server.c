@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "overlay/overlay.h"
-#include "peer/base/accounts/accounts.h"
+#include "peer/base/system/accounts.h"
 #include "peer/base/array.h"
 #include "peer/web/files.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/root/agent/probe/probe.h"
+#include "peer/root/agent/bridges/probe.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

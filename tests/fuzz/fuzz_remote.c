@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/common/failure/failure.h"
+#include "peer/common/methods/failure.h"
 #include "peer/daemon/net/call.h"
 #include "peer/daemon/remote/mode/mode_record.h"
-#include "peer/daemon/remote/roster_wire.h"
+#include "peer/daemon/remote/roster/roster_wire.h"
 #include "peer/daemon/remote/wire.h"
 
 /* A message points into its bytes, so those are compared. */

@@ -5,7 +5,7 @@ import os
 DAEMON = ["peer/daemon/" + f for f in """core net authority host envs apart ethernet places images shared handover standby federation
           gains envmove queue provision guests disks policy convert power protect sleep remote operations owners snapshots edits
           backup replicas recovery usage answers service""".split()]
-PEER = ["peer/base", "peer/common/failure", "peer/common/methods",  "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
+PEER = ["peer/base", "peer/common/methods", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
         "peer/common/operation", "peer/root/supervisor", "peer/root/saved", "peer/root/agent",
         "peer/client/setup", "peer/client/cli", "peer/client/watch", "peer/web", "peer/client/commands", *DAEMON,
         "peer/daemon"]  # peer.c gets its links from the supervisor

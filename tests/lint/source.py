@@ -18,7 +18,7 @@ PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu"
         "xen/simulated/model", "xen/disks/store/record", "xen/disks/pool/delta_parse", "xen/disks/pool/lvm_parse",
         "xen/shared/mark", "xen/disks/copy/wire", "xen/disks/copy/damage", "xen/libxl/guest_memory", "xen/libxl/kept_disks",
         "xen/disks/verify/digest_wire", "peer/daemon/disks/verify/ledger",
-        "peer/root/saved/checksum", "peer/root/saved/format", "peer/common/failure/", "peer/common/operation/", "peer/client/commands/guest/verdict."]
+        "peer/root/saved/checksum", "peer/root/saved/format", "peer/common/methods/failure", "peer/common/operation/", "peer/client/commands/guest/verdict."]
 
 # Only the owner steps a core; everybody may ask it.
 STEPS = {"gossip_step": ("peer/daemon/net/", "peer/daemon/federation/"), "mesh_step": ("peer/daemon/net/", "peer/client/setup/"),

@@ -3,7 +3,7 @@
 
 #include <sodium.h>
 
-#include "peer/base/cipher/cipher.h"
+#include "peer/base/cipher.h"
 
 _Static_assert(DISK_KEY == CIPHER_KEY && DISK_HASH == CIPHER_TAG, "a keyed hash is a tag of GCM");
 

@@ -23,7 +23,7 @@
 #include "peer/base/bytes.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
-#include "xen/disks/host/verify/host_verify.h"
+#include "xen/disks/host/host_verify.h"
 #include "xen/disks/store/store.h"
 
 #define MAGIC 0x76696f6c696e6469ULL

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "peer/common/failure/failure.h"
+#include "peer/common/methods/failure.h"
 
 enum cli_exit {
     CLI_OK = 0,

@@ -4,7 +4,7 @@
 
 #include <msgpack.h>
 
-#include "peer/common/failure/failure.h"
+#include "peer/common/methods/failure.h"
 #include "peer/common/methods/method.h"
 #include "peer/common/methods/params.h"
 

@@ -7,7 +7,7 @@
 #define PEER_OPERATION_OPERATION_H
 
 #include "peer/base/clock.h"
-#include "peer/common/failure/failure.h"
+#include "peer/common/methods/failure.h"
 #include "peer/base/wire.h"
 
 #define OPERATION_ID     17 /* 8 digits of its host's id, and 8 of its own */

@@ -1,5 +1,5 @@
 /* The control socket's methods that list, show, create, limit and remove environments. */
-#include "peer/daemon/answers/protection.h"
+#include "peer/daemon/answers/protection/protection.h"
 
 #include <stdio.h>
 #include <string.h>

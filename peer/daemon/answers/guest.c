@@ -1,5 +1,5 @@
 /* `violin explain`: why a guest has this much memory and CPU, and why it is on this host. */
-#include "peer/daemon/answers/protection.h"
+#include "peer/daemon/answers/protection/protection.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The control socket's methods that show this host's status, guests, events and trace. */
-#include "peer/daemon/answers/protection.h"
+#include "peer/daemon/answers/protection/protection.h"
 
 #include "peer/base/text.h"
 #include "peer/base/err.h"

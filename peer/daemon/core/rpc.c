@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/accounts/accounts.h"
+#include "peer/base/system/accounts.h"
 #include "peer/base/assert.h"
 #include "peer/base/clock.h"
 #include "peer/base/err.h"

@@ -19,7 +19,7 @@
 #include <uv.h>
 
 #include "peer/base/clock.h"
-#include "peer/common/failure/failure.h"
+#include "peer/common/methods/failure.h"
 #include "peer/common/methods/method.h"
 #include "peer/common/methods/params.h"
 

@@ -67,7 +67,7 @@ enum call_method {
     CALL_USAGE = 45,       /* what have environments used, by pages? (usage/wire.h) */
     CALL_RECIPE = 48,      /* what is this protected guest started from? (protect/recipe.h) */
     CALL_HOME = 49,        /* where does this disk want to be? (protect/prepare.c) */
-    CALL_PROTECTION = 51,  /* how are your guests protected? (answers/protection_wire.h) */
+    CALL_PROTECTION = 51,  /* how are your guests protected? (answers/protection/) */
     CALL_PROOFS = 52,      /* how can I prove that I see this guest's disks? (shared/wire.h) */
     CALL_WRITERS = 53,     /* has a guest of yours one of these shared disks? */
     CALL_PRIMARIES = 58,   /* have you primary copies of these disks, too? (host/primaries.h) */
@@ -77,7 +77,7 @@ enum call_method {
     CALL_PLACE = 62,       /* your summary, with all new guests (provision/place/loads.h) */
     CALL_TURNS = 63,       /* told: a message about jobs' turns (policy/turns/wire.h) */
     CALL_REMOTE = 56,      /* carry out this call of the control socket (remote/wire.h) */
-    CALL_ROSTER = 57       /* which guests or disks have you? (remote/roster_wire.h) */
+    CALL_ROSTER = 57       /* which guests or disks have you? (remote/roster/) */
 };
 
 /* CALL_LONG_MAX or CALL_BODY_MAX. No handler or callback of that method gets more bytes. */

@@ -370,7 +370,7 @@ struct provision_effect {
     uint8_t data[PROVISION_QUESTION_MAX];
 };
 
-/* Where an environment's guests are: peer/daemon/remote/roster.h. */
+/* Where an environment's guests are: peer/daemon/remote/roster/roster.h. */
 struct provision_survey {
     /* Hosts that have answered. The first n_needed may have guests. */
     unsigned n_hosts, n_needed;

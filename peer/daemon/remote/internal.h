@@ -7,7 +7,7 @@
 #include "peer/daemon/core/rpc_request.h"
 #include "peer/daemon/remote/outcomes.h"
 #include "peer/daemon/remote/remote.h"
-#include "peer/daemon/remote/seen/seen.h"
+#include "peer/daemon/remote/roster/seen.h"
 #include "peer/daemon/remote/wire.h"
 
 /* A disk of a guest that a host of another domain removes. */

@@ -4,7 +4,7 @@
 #define PEER_REMOTE_REMOTE_H
 
 #include "peer/daemon/provision/provision.h"
-#include "peer/daemon/remote/roster.h"
+#include "peer/daemon/remote/roster/roster.h"
 #include "peer/daemon/sleep/sleep.h"
 
 /* remote.c */

@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "peer/root/agent/bridges/owners.h"
-#include "peer/root/agent/links.h"
+#include "peer/root/agent/bridges/links.h"
 #include "peer/base/log.h"
 #include "xen/disks/host/host.h"
 #include "xen/libxl/backend.h"

@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "peer/root/agent/beacons.h"
-#include "peer/root/agent/lan.h"
+#include "peer/root/agent/bridges/lan.h"
 #include "peer/root/agent/bridges/uplink.h"
-#include "peer/root/agent/firewall.h"
-#include "peer/root/agent/tap_check.h"
+#include "peer/root/agent/bridges/firewall.h"
+#include "peer/root/agent/bridges/tap_check.h"
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 

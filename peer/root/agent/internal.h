@@ -4,9 +4,9 @@
 
 #include "peer/root/agent/agent.h"
 #include "peer/root/agent/bridges/ports.h"
-#include "peer/root/agent/probe/probe.h"
+#include "peer/root/agent/bridges/probe.h"
 #include "peer/common/link/request.h"
-#include "peer/root/agent/tap.h"
+#include "peer/root/agent/bridges/tap.h"
 #include "peer/common/link/fence.h"
 #include "peer/common/link/wire.h"
 #include "xen/disks/host/host.h"

@@ -15,8 +15,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/root/agent/lan.h"
-#include "peer/root/agent/links.h"
+#include "peer/root/agent/bridges/lan.h"
+#include "peer/root/agent/bridges/links.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/text.h"

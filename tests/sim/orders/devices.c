@@ -7,9 +7,9 @@
 
 #include "peer/base/stall.h"
 #include "peer/common/link/client.h"
-#include "peer/root/agent/firewall.h"
+#include "peer/root/agent/bridges/firewall.h"
 #include "peer/root/agent/internal.h"
-#include "peer/root/agent/tap_check.h"
+#include "peer/root/agent/bridges/tap_check.h"
 #include "tests/sim/orders/orders.h"
 
 #define SYNC_LONGEST (2 * VI_MSEC)

@@ -11,7 +11,7 @@
 #include "xen/disks/host/host.h"
 #include "xen/disks/host/host_keep.h"
 #include "xen/disks/host/host_turns.h"
-#include "xen/disks/host/verify/host_verify.h"
+#include "xen/disks/host/host_verify.h"
 #include "xen/disks/store/store_pool.h"
 #include "xen/images.h"
 

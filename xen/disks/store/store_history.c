@@ -9,7 +9,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
-#include "xen/disks/store/store_bases.h"
+#include "xen/disks/store/points/store_bases.h"
 #include "xen/disks/store/store_internal.h"
 
 #define WHY 256

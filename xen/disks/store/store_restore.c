@@ -17,7 +17,7 @@
 #include "xen/disks/internal.h"
 #include "xen/disks/store/orphan.h"
 #include "xen/disks/store/store_internal.h"
-#include "xen/disks/store/store_points.h"
+#include "xen/disks/store/points/store_points.h"
 #include "xen/disks/store/store_snaps.h"
 
 #define WHY       200

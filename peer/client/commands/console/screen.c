@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "peer/base/accounts/accounts.h"
+#include "peer/base/system/accounts.h"
 #include "peer/base/file.h"
 #include "peer/client/commands/console/reach.h"
 

@@ -4,7 +4,7 @@
 
 #include <uv.h>
 
-#include "peer/root/agent/tap.h"
+#include "peer/root/agent/bridges/tap.h"
 
 /* A bridge as xl's configuration names it for vif-openvswitch: "xenbr0", or "xenbr0.102". */
 struct agent_ovs_bridge {

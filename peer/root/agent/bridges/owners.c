@@ -11,7 +11,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
-#include "peer/root/agent/firewall.h"
+#include "peer/root/agent/bridges/firewall.h"
 
 #define OUTSIDE_VIF     1 /* a head's second interface */
 #define NODE_MAC_BEGINS 0x06

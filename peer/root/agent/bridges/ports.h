@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "peer/root/agent/links.h"
+#include "peer/root/agent/bridges/links.h"
 
 #include "xen/hypervisor.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
-#include "peer/root/agent/links.h"
+#include "peer/root/agent/bridges/links.h"
 
 /* A bridge takes its ports' least address, and this is the greatest. */
 static const uint8_t port_mac[6] = {0xfe, 0xff, 0xff, 0xff, 0xff, 0xff};

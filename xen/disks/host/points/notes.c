@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "xen/disks/host/points/points.h"
-#include "xen/disks/store/store_catalog.h"
+#include "xen/disks/store/points/store_catalog.h"
 
 struct noting {
     hv_done *written;      /* one of these */

@@ -4,8 +4,8 @@
 
 #include "peer/base/fail.h"
 #include "xen/disks/host/points/points.h"
-#include "xen/disks/store/store_bases.h"
-#include "xen/disks/store/store_catalog.h"
+#include "xen/disks/store/points/store_bases.h"
+#include "xen/disks/store/points/store_catalog.h"
 
 /* ---- measuring */
 

@@ -6,7 +6,7 @@
 #include "xen/disks/copy/marks.h"
 #include "xen/disks/host/host_set.h"
 #include "xen/disks/host/points/wire.h"
-#include "xen/disks/store/store_points.h"
+#include "xen/disks/store/points/store_points.h"
 
 /* ---- orders.c */
 

@@ -12,7 +12,7 @@
 #include "peer/base/log.h"
 #include "xen/disks/host/points/points.h"
 #include "xen/disks/kernel/zeros.h"
-#include "xen/disks/store/store_bases.h"
+#include "xen/disks/store/points/store_bases.h"
 #include "xen/disks/store/store_history.h"
 
 void round_prepare(struct disk_set_work *w)

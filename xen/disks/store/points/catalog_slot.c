@@ -1,5 +1,5 @@
 /* See catalog_slot.h. */
-#include "xen/disks/store/catalog_slot.h"
+#include "xen/disks/store/points/catalog_slot.h"
 
 #include <endian.h>
 #include <string.h>

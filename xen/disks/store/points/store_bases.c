@@ -1,5 +1,5 @@
 /* See store_bases.h. */
-#include "xen/disks/store/store_bases.h"
+#include "xen/disks/store/points/store_bases.h"
 
 #include "xen/disks/store/store_history.h"
 #include "xen/disks/store/store_internal.h"

@@ -2,7 +2,7 @@
  *
  * A point's slot is written after its record, and erased before it. So a slot without a record
  * means that the folder was lost, and not that the point was being removed. */
-#include "xen/disks/store/store_catalog.h"
+#include "xen/disks/store/points/store_catalog.h"
 
 #include <fcntl.h>
 #include <sodium.h>
@@ -13,7 +13,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
-#include "xen/disks/store/catalog_slot.h"
+#include "xen/disks/store/points/catalog_slot.h"
 #include "xen/disks/store/identity.h"
 #include "xen/disks/store/store_internal.h"
 

@@ -2,7 +2,7 @@
  *
  * KEY.point is a point's record, and KEY.point-N has the bytes of its N-th disk. The record comes
  * after the bytes, and goes before them. So bytes without a record are left over. */
-#include "xen/disks/store/store_points.h"
+#include "xen/disks/store/points/store_points.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -19,7 +19,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "xen/disks/store/store_internal.h"
-#include "xen/disks/store/store_points.h"
+#include "xen/disks/store/points/store_points.h"
 
 #define VOLUME_MODE   (S_ISVTX | 0600)
 #define OF_A_POINT    ".point"                   /* in the names of its record and its volumes */

@@ -1,7 +1,7 @@
 /* Questions and pages about protected guests, drawn from a seed. */
 #include <string.h>
 
-#include "peer/daemon/answers/protection_wire.h"
+#include "peer/daemon/answers/protection/protection_wire.h"
 #include "peer/base/err.h"
 #include "tests/unit/unit.h"
 

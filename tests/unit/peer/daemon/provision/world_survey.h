@@ -35,7 +35,7 @@ static void survey_host(const struct host *h, struct provision_survey *s)
     }
 }
 
-/* As peer/daemon/remote/roster.h does it, but all hosts answer at the same instant. */
+/* As peer/daemon/remote/roster/roster.h does it, but all hosts answer at the same instant. */
 static void survey(const struct host *from, struct provision_survey *s)
 {
     for (const struct host *h = w.host; h < w.host + HOSTS; h++) {

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/daemon/remote/roster.h"
+#include "peer/daemon/remote/roster/roster.h"
 #include "tests/unit/unit.h"
 
 #define SEED       31

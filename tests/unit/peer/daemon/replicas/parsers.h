@@ -9,7 +9,7 @@
 #include "peer/common/keeper/doubt.h"
 #include "peer/daemon/replicas/wire.h"
 #include "xen/disks/host/points/wire.h"
-#include "xen/disks/store/catalog_slot.h"
+#include "xen/disks/store/points/catalog_slot.h"
 
 #define SOME_SECTORS ((uint64_t)4097)
 

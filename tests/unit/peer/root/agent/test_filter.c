@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/root/agent/filter.h"
+#include "peer/root/agent/bridges/filter.h"
 #include "tests/unit/unit.h"
 
 #define BRIDGE "vi-11223344"

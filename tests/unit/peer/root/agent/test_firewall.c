@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "peer/root/agent/firewall.h"
-#include "peer/root/agent/tap.h"
+#include "peer/root/agent/bridges/firewall.h"
+#include "peer/root/agent/bridges/tap.h"
 #include "tests/unit/unit.h"
 
 #define BRIDGE "vi-11223344"

@@ -2,7 +2,7 @@
  * pass or not is in tests/net/test_meddling.py. */
 #include <string.h>
 
-#include "peer/root/agent/probe/probe.h"
+#include "peer/root/agent/bridges/probe.h"
 #include "tests/unit/unit.h"
 
 #define HDR 10
