@@ -7,8 +7,9 @@ from lab import call, wait_for
 
 # Kinds of peer/base/store.h
 SIGNED_RECORD, LOG_OF_OPERATIONS = 2, 91
-# These change as time passes: what other hosts and receivers say of themselves, ages, load and usage.
-BY_THEMSELVES = 1, 5, 19, 21, 27, 77, 78, 79, 101, 102, 112, 161
+# These change as time passes: what other hosts and receivers say of themselves, ages, load and usage,
+# the times of jobs, and which guests of `xl` were last seen running.
+BY_THEMSELVES = 1, 5, 19, 21, 27, 77, 78, 79, 101, 102, 112, 161, 162, 177, 178
 
 
 def rows_of(host, table_and_condition):
