@@ -11,7 +11,7 @@ import functools, glob, os, re, subprocess, sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("BUILD", os.path.join(ROOT, "build"))
 CC = os.environ.get("CC", "gcc").split()
-LIBS = "-lxenlight -lxenguest -lxenctrl -lxengnttab -lxentoollog -lxenstore -lsqlite3 -ljansson -lmnl -luv -lmicrohttpd -lsodium -lIPSec_MB -lcrypto -lzstd -llz4 -lyaml -lz -lcmocka -lm -pthread".split()
+LIBS = "-lxenlight -lxenguest -lxenctrl -lxengnttab -lxentoollog -lxenstore -lsqlite3 -ljansson -lmnl -luv -lmicrohttpd -lsodium -lIPSec_MB -lcrypto -lzstd -llz4 -lxxhash -lyaml -lz -lcmocka -lm -pthread".split()
 LIBS += subprocess.run("pkg-config --libs msgpack 2>/dev/null || pkg-config --libs msgpack-c", shell=True, stdout=subprocess.PIPE, text=True,
                        check=True).stdout.split()
 SEEDS = os.environ.get("SEEDS", "400")

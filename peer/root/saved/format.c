@@ -1,8 +1,9 @@
 #include "peer/root/saved/format.h"
 
+#include <xxhash.h>
+
 #include "peer/base/bytes.h"
 #include "peer/base/codec.h"
-#include "peer/root/saved/checksum.h"
 
 #define VERSION   1
 #define HEAD_ROOM (SAVED_CHUNKS_AT - SAVED_SEAL)
@@ -49,7 +50,7 @@ static const struct codec head_codec = CODEC(saved_head, HEAD_ROOM, F_TUPLE(
 void saved_record_begin(uint8_t out[SAVED_RECORD_HEAD], uint64_t *checksum, const uint8_t *bytes,
                         size_t len)
 {
-    *checksum = saved_checksum(*checksum, bytes, len);
+    *checksum = XXH3_64bits_withSeed(bytes, len, *checksum);
     put_le(out, 8, *checksum);
     put_le(out + 8, 4, len);
 }
@@ -62,7 +63,7 @@ size_t saved_record_length(const uint8_t head[SAVED_RECORD_HEAD])
 bool saved_record_is_intact(const uint8_t head[SAVED_RECORD_HEAD], uint64_t *checksum,
                             const uint8_t *bytes)
 {
-    *checksum = saved_checksum(*checksum, bytes, saved_record_length(head));
+    *checksum = XXH3_64bits_withSeed(bytes, saved_record_length(head), *checksum);
     return *checksum == get_le(head, 8);
 }
 

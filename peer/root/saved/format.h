@@ -6,7 +6,8 @@
  *
  * Each of these is a record: a checksum of 8 bytes, a length of 4, both little-endian, and so many
  * bytes. The seal and the head are msgpack. A chunk's checksum is the seed of the next one's, and
- * the seal has the last, so no chunk can be missing or out of order. */
+ * the seal has the last, so no chunk can be missing or out of order. The checksum is XXH3, which
+ * finds damage but is no defence against forgery. */
 #ifndef PEER_SAVED_FORMAT_H
 #define PEER_SAVED_FORMAT_H
 

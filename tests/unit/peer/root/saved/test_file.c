@@ -9,7 +9,6 @@
 #include "peer/base/file.h"
 #include "peer/base/rng.h"
 #include "tests/unit/unit.h"
-#include "peer/root/saved/checksum.h"
 #include "peer/root/saved/file.h"
 #include "xen/simulated/records.h"
 
@@ -134,17 +133,6 @@ static int new_file(void)
 
 /* ---- tests ---- */
 
-/* As the xxHash project's library computes them. */
-static void the_checksum_is_xxh64(void **state)
-{
-    static const char text[] = "Nobody inspects the spammish repetition";
-    (void)state;
-
-    assert_int_equal(saved_checksum(0, "", 0), UINT64_C(0xef46db3751d8e999));
-    assert_int_equal(saved_checksum(0, text, strlen(text)), UINT64_C(0xfbcea83c8a378bf1));
-    assert_int_equal(saved_checksum(20141025, "xxhash", 6), UINT64_C(0xb559b98d844e0635));
-}
-
 static void damage_is_found_before_a_wrong_byte_comes_out(void **state)
 {
     (void)state;
@@ -233,7 +221,6 @@ static void the_seal_keeps_its_form(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_checksum_is_xxh64),
         cmocka_unit_test(damage_is_found_before_a_wrong_byte_comes_out),
         cmocka_unit_test(zero_pages_take_no_space),
         cmocka_unit_test(a_failed_write_is_reported),
