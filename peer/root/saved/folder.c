@@ -68,8 +68,9 @@ static void fill_entry(struct saved_entry *e, const struct saved_seal *seal,
                                   .extra_kb = head->extra_kb,
                                   .cpu = head->cpu,
                                   .tsc_khz = head->tsc_khz};
+    e->stamp = seal->disks;
     e->n_disks = 0;
-    for (unsigned i = 0; i < d->n_disks && !vi_id_is_zero(&seal->disks); i++)
+    for (unsigned i = 0; i < d->n_disks && !vi_id_is_zero(&seal->disks.hash); i++)
         if (d->disks[i].kind == HV_DISK_MOVABLE)
             e->disks[e->n_disks++] = d->disks[i].id;
 }

@@ -34,7 +34,9 @@ static const struct codec seal_codec = CODEC(saved_seal, SAVED_SEAL, F_TUPLE(
     F_LABEL("violin saved guest"),
     F_VERSION(VERSION),
     F_BOOL(saved_seal, incoming),
-    F_BYTES(saved_seal, disks),
+    F_BYTES(saved_seal, disks.hash),
+    F_LIST(saved_seal, disks.write_counts, disks.n_disks,
+           F_ANY(saved_seal, disks.write_counts[0])),
     F_RANGE(saved_seal, file_bytes, SAVED_CHUNKS_AT, INT64_MAX),
     F_UINT(saved_seal, stream_bytes, INT64_MAX),
     F_ANY(saved_seal, last_checksum)));

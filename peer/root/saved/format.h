@@ -19,9 +19,16 @@
 #define SAVED_CHUNKS_AT   8192
 #define SAVED_CHUNK_MAX   (PACK_HEAD + PACK_BODY_MAX)
 
+/* Tells whether a guest's writable disks are still as its memory knows them. See stamp.h. */
+struct saved_stamp {
+    struct vi_id hash; /* zero matches no disks */
+    unsigned n_disks;
+    uint64_t write_counts[HV_DISKS_MAX]; /* by identity_write_count() */
+};
+
 struct saved_seal {
     bool incoming;
-    struct vi_id disks; /* their stamp (stamp.h); zero matches no disks */
+    struct saved_stamp disks;
     uint64_t file_bytes, stream_bytes;
     uint64_t last_checksum;
 };

@@ -19,6 +19,7 @@ struct saved_entry {
     vi_time since;   /* a list of guests that was asked for earlier says nothing about it */
     unsigned n_disks;
     struct vi_id disks[HV_DISKS_MAX]; /* the writable ones, as long as the stamp is valid */
+    struct saved_stamp stamp;
 };
 
 /* Sums that fade, of the memory that was saved or restored and the time that it took. */
@@ -36,6 +37,7 @@ struct saved_guests {
     struct saved_task *tasks; /* the oldest first */
     struct saved_rate saving, restoring;
     vi_time opened_at;
+    vi_time counted_at; /* when watch.c has last read the volumes' counts of writes */
     vi_time charged_at; /* see saved_task.took */
     unsigned references;
     bool is_closing;

@@ -163,14 +163,14 @@ static void checked(struct saved_task *t)
 
 int saved_check_file(struct saved_task *t)
 {
-    struct vi_id stamp;
+    struct saved_stamp stamp;
     int err = saved_open_file(t);
 
     if (!err && t->seal.incoming)
         return FAIL(VI_ESTATE, "its migration to this host hasn't ended");
     if (!err)
         err = saved_stamp(t->s->disks, &t->head.description, STAMP_LATER, &stamp, t->why);
-    if (!err && !vi_id_equal(&stamp, &t->seal.disks))
+    if (!err && !saved_stamp_holds(&t->seal.disks, &stamp))
         return FAIL(VI_EEXPIRED, "its disks have changed since its memory was saved");
     return err;
 }

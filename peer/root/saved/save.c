@@ -96,12 +96,12 @@ static void stamped_again(struct saved_task *t)
 
 static int stamp_again(struct saved_task *t)
 {
-    struct vi_id stamp;
+    struct saved_stamp stamp;
     int err = t->file < 0 ? saved_open_file(t) : 0;
 
     if (!err)
         err = saved_stamp(t->s->disks, &t->head.description, STAMP_RELEASED, &stamp, t->why);
-    if (err || vi_id_equal(&stamp, &t->seal.disks))
+    if (err || saved_stamp_holds(&t->seal.disks, &stamp))
         return err;
 
     t->seal.disks = stamp;

@@ -2,15 +2,17 @@
  * cut off, and outdates a file behind whose back the guest or its disks were used. */
 #include "peer/base/log.h"
 #include "peer/root/saved/internal.h"
+#include "peer/root/saved/stamp.h"
 
 /* A guest that runs may still obey the request to suspend of an agent that has ended. */
 #define MAY_STILL_SUSPEND (1 * VI_MIN)
+#define COUNT_EVERY       (2 * VI_SEC)
 
 static int erase_stamp(struct saved_task *t)
 {
     int err = saved_open_file(t);
 
-    t->seal.disks = (struct vi_id){0};
+    t->seal.disks = (struct saved_stamp){0};
     return err ? err : saved_file_seal(t->file, &t->seal, NULL, t->why);
 }
 
@@ -58,19 +60,31 @@ static void look_at_partial(struct saved_guests *s, const struct saved_entry *e,
 
 /* A paused domain may be one whose restore was cut off. Whether that runs is the peer's choice. */
 static void look_at_whole(struct saved_guests *s, const struct saved_entry *e,
-                          const struct hv_guest *own, bool has_other_writer)
+                          const struct hv_guest *own, bool has_other_writer, bool reads_counts)
 {
+    const bool is_stamped = e->n_disks && e->n_disks == e->stamp.n_disks;
+
     if (own && own->state == HV_SUSPENDED && !e->listed.incoming)
         begin(s, e, own, saved_finish, "it is saved, so its suspended domain is destroyed");
     else if (own && own->state == HV_RUNNING)
         begin(s, e, own, saved_remove_and_end, "it runs, so its saved memory is removed");
     else if (has_other_writer)
         begin(s, e, own, outdate, "another guest uses its disk, so it can't be restored any more");
+    else if (!own && reads_counts && is_stamped &&
+             saved_volume_was_written(s->disks, e->disks, &e->stamp))
+        begin(s, e, own, outdate, "its volume was written to, so it can't be restored any more");
 }
 
 void saved_seen(struct saved_guests *s, vi_time asked_at, const struct hv_guest *guests, unsigned n)
 {
-    for (const struct saved_entry *e = s && !s->is_closing ? s->entries : NULL; e; e = e->next) {
+    if (!s || s->is_closing)
+        return;
+
+    const bool reads_counts = asked_at - s->counted_at >= COUNT_EVERY;
+    if (reads_counts)
+        s->counted_at = asked_at;
+
+    for (const struct saved_entry *e = s->entries; e; e = e->next) {
         const struct hv_guest *own = NULL;
         bool has_other_writer = false;
 
@@ -85,6 +99,6 @@ void saved_seen(struct saved_guests *s, vi_time asked_at, const struct hv_guest 
         if (e->is_partial)
             look_at_partial(s, e, own);
         else
-            look_at_whole(s, e, own, has_other_writer);
+            look_at_whole(s, e, own, has_other_writer, reads_counts);
     }
 }

@@ -96,3 +96,13 @@ bool identity_of_contents(const char *path, struct vi_id *out)
     const int64_t written[] = {st.st_mtim.tv_sec, st.st_mtim.tv_nsec, st.st_size};
     return hash(out, written, sizeof written);
 }
+
+uint64_t identity_write_count(const char *path)
+{
+    uint64_t sectors;
+    struct stat st;
+
+    if (stat(path, &st) || !S_ISBLK(st.st_mode) || !disk_sectors_changed(st.st_rdev, &sectors))
+        return IDENTITY_NO_VOLUME;
+    return IDENTITY_UNWRITTEN + sectors;
+}

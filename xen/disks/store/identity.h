@@ -11,4 +11,9 @@ bool identity_of(const char *path, struct vi_id *out);
  * a volume, where partition tables and superblocks are. It outlasts a reboot. */
 bool identity_of_contents(const char *path, struct vi_id *out);
 
+enum { IDENTITY_NO_VOLUME, IDENTITY_UNWRITTEN };
+/* Returns IDENTITY_UNWRITTEN plus the sectors that were written to a volume or discarded since it
+ * was activated. A file, or a volume that isn't active, gives IDENTITY_NO_VOLUME. */
+uint64_t identity_write_count(const char *path);
+
 #endif

@@ -1,5 +1,8 @@
 /* Saved guests over the agent link, with real files and a simulated guest that writes to its disk.
  * Needs root and /dev/net/tun, and is skipped without. */
+#include <linux/loop.h>
+#include <sys/ioctl.h>
+
 #include "peer/base/file.h"
 #include "tests/unit/peer/root/agent/agent_world.h"
 
@@ -218,18 +221,76 @@ static void memory_never_meets_a_disk_that_has_changed(void **state)
     assert_int_equal(count_files(here), 1);
 }
 
-/* A volume's stamp wouldn't show most of that guest's writes. */
+/* Puts a loop device of 8 MiB in the place of the disk's file. The device ends with the last
+ * descriptor, of which one is returned. */
+static int make_disk_a_volume(void)
+{
+    char name[64], device[32];
+    int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC), volume = -1;
+    int bytes = open(here->sim, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+    struct loop_config config = {.fd = (uint32_t)bytes, .info.lo_flags = LO_FLAGS_AUTOCLEAR};
+
+    assert_true(control >= 0);
+    assert_int_equal(ftruncate(bytes, 8 * MIB), 0);
+    do { /* another test may take the free device first */
+        file_close(volume);
+        snprintf(device, sizeof device, "/dev/loop%d", ioctl(control, LOOP_CTL_GET_FREE));
+        assert_true((volume = open(device, O_RDWR | O_CLOEXEC)) >= 0);
+    } while (ioctl(volume, LOOP_CONFIGURE, &config) && errno == EBUSY);
+    close(control);
+    close(bytes);
+
+    assert_int_equal(file_count(PATH_OF("%s/disks", here->sim), "*.img", name, sizeof name), 1);
+    assert_int_equal(symlink(device, PATH_OF("%s/volume", here->sim)), 0);
+    assert_int_equal(
+        rename(PATH_OF("%s/volume", here->sim), PATH_OF("%s/disks/%s", here->sim, name)), 0);
+    return volume;
+}
+
+static int check_file(struct host *h)
+{
+    return ASK(r, h->hv->ops->describe_saved(h->hv, &guest.uuid, on_describe, &r));
+}
+
+static bool was_rewritten(const char *path, const struct stat *before)
+{
+    struct stat now;
+
+    return !stat(path, &now) && memcmp(&now.st_mtim, &before->st_mtim, sizeof now.st_mtim);
+}
+
+static void a_write_anywhere_in_a_volume_outdates_the_file(void **state)
+{
+    struct stat before;
+    (void)state;
+
+    if (access("/dev/loop-control", W_OK))
+        skip();
+    const int volume = make_disk_a_volume();
+    assert_int_equal(pwrite(volume, "the guest's", 11, 6 * MIB), 11);
+    assert_int_equal(save(here), 0);
+    assert_int_equal(check_file(here), 0);
+    assert_int_equal(stat(FILE_OF(here), &before), 0);
+
+    usleep(20000);                                             /* a tick of the files' clock */
+    assert_int_equal(pwrite(volume, "dom0's", 6, 7 * MIB), 6); /* it stays in the page cache */
+    assert_int_equal(check_file(here), VI_EEXPIRED);
+
+    /* The kernel's count would end with a reboot, so the file itself must learn of the write. */
+    WAIT_UNTIL(!list(here).n && was_rewritten(FILE_OF(here), &before));
+    close(volume);
+}
+
 static void another_guest_on_its_disk_outdates_the_file(void **state)
 {
-    struct stat before, now;
+    struct stat before;
     (void)state;
 
     assert_int_equal(save(here), 0);
     assert_int_equal(stat(FILE_OF(here), &before), 0);
     usleep(20000);
     say(here, "create name=other memory=64 disk=data");
-    WAIT_UNTIL(list(here).n && !stat(FILE_OF(here), &now) &&
-               memcmp(&now.st_mtim, &before.st_mtim, sizeof now.st_mtim));
+    WAIT_UNTIL(list(here).n && was_rewritten(FILE_OF(here), &before));
     say(here, "destroy other");
     restart(here, SIGKILL);
     assert_int_equal(restore(here), VI_EEXPIRED);
@@ -331,6 +392,7 @@ int main(void)
         TEST(without_space_the_guest_runs_on, with_disk),
         TEST(a_failed_restore_says_why_and_keeps_the_file, without_disk),
         TEST(memory_never_meets_a_disk_that_has_changed, with_disk),
+        TEST(a_write_anywhere_in_a_volume_outdates_the_file, with_disk),
         TEST(another_guest_on_its_disk_outdates_the_file, with_disk),
         TEST(a_guest_that_xl_starts_loses_its_file, without_disk),
         TEST(the_next_agent_undoes_or_finishes_a_save, with_disk),

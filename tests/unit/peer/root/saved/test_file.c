@@ -5,7 +5,9 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include <xxhash.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/file.h"
 #include "peer/base/rng.h"
 #include "tests/unit/unit.h"
@@ -200,18 +202,20 @@ static void a_failed_write_is_reported(void **state)
 /* Files that were written once must open for ever. */
 static void the_seal_keeps_its_form(void **state)
 {
-    static const uint8_t expected[] = "\x97\xb2violin saved guest\x01\xc2\xc4\x10"
-                                      "0123456789abcdef\xcd\x20\x00\x05\x07";
+    static const uint8_t expected[] = "\x98\xb2violin saved guest\x01\xc2\xc4\x10"
+                                      "0123456789abcdef\x91\x09\xcd\x20\x00\x05\x07";
     uint8_t front[SAVED_CHUNKS_AT];
     struct saved_head found;
     struct saved_seal seal = {.file_bytes = 8192, .stream_bytes = 5, .last_checksum = 7};
     uint8_t *bytes = front + SAVED_RECORD_HEAD;
     (void)state;
 
-    memcpy(seal.disks.b, "0123456789abcdef", 16);
+    seal.disks = (struct saved_stamp){.n_disks = 1, .write_counts = {9}};
+    memcpy(seal.disks.hash.b, "0123456789abcdef", 16);
     assert_int_equal(saved_front_encode(&seal, &head, front), 0);
     assert_int_equal(saved_record_length(front), sizeof expected - 1);
     assert_memory_equal(bytes, expected, sizeof expected - 1);
+    assert_int_equal(get_le(front, 8), XXH3_64bits(expected, sizeof expected - 1));
 
     bytes[20] = 2;
     saved_record_begin(front, &(uint64_t){0}, bytes, sizeof expected - 1);
