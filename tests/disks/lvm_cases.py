@@ -121,22 +121,55 @@ def slow_snapshots_are_given_up():
 
 # ---- refusals
 
-@test
-def a_growth_that_is_cut_short_shows_no_old_data():
-    """neither when the agent dies after lvextend, nor when the zeroing fails"""
+def beside_old_data(options=""):
+    """Makes the guest's volume, whose next extents have a removed volume's data. Returns its contents."""
     failure_cases.drive()
-    sh("lvcreate -n web -L 8M a; lvcreate -n removed -L 8M a")
+    sh(f"lvcreate -n web -L 8M {options} a; lvcreate -n removed -L 8M a")
     put(VOLUME, "january")
-    put("/dev/a/removed", "payroll")
+    put("/dev/a/removed", "payroll", 4096, 4)
     sh("lvremove -f a/removed")
     agents("/dev/a")
-    was = content(ask(f"xl 0 {VOLUME}", "start 0"))
+    return content(ask(f"xl 0 {VOLUME}", "start 0"))
 
-    before("lvextend", 'mkdir /run/once && { $0 "$@"; kill -9 $PPID; exit; }')
+
+def grow_and_die_after(program):
+    before(program, f'mkdir /run/once-{program} && {{ $0 "$@"; kill -9 $PPID; exit; }}')
     answer_to(f"grow 0 {16 * MIB}")
     kill_agents()
     agents("/dev/a")
-    assert kib_of("payroll", VOLUME) and content(ask("recall 0", "start 0")) == was
+    ask("recall 0")
+
+
+@test
+def a_volume_never_has_old_data_while_it_grows():
+    """whether the zeroing fails, or the agent dies after any of LVM's commands; nor is a volume left over"""
+    was = beside_old_data()
+    configure_lvm("s/^devices {/& issue_discards=1/")
+
+    def is_untouched():
+        return content(VOLUME) == was and os.listdir("/dev/a") == ["web"]
+
+    failure_cases.payroll_goes_bad()
+    assert "keeps its size" in refused(f"grow 0 {16 * MIB}") and is_untouched()
+    drives.load("pva", failure_cases.SOUND)
+    sh("lvcreate -n removed -L 8M a")
+    put("/dev/a/removed", "payroll", 4096, 4)
+    sh("lvremove --config devices/issue_discards=0 -f a/removed")
+
+    for program in "lvcreate", "lvremove":
+        grow_and_die_after(program)
+        assert is_untouched(), program
+    grow_and_die_after("lvextend")
+    assert content(VOLUME) == was + bytes(8 * MIB)
+    assert content(ask(f"grow 0 {16 * MIB}", "start 0")) == was + bytes(8 * MIB)
+
+
+@test
+def a_growth_in_place_that_is_cut_short_shows_no_old_data():
+    """neither when the agent dies after lvextend, nor when the zeroing fails"""
+    was = beside_old_data("--alloc contiguous")
+    grow_and_die_after("lvextend")
+    assert kib_of("payroll", VOLUME) and content(ask("start 0")) == was
 
     failure_cases.payroll_goes_bad()
     assert "keeps its size" in refused(f"grow 0 {16 * MIB}")

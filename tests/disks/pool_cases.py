@@ -292,7 +292,7 @@ def a_thick_volume_grows_by_zeros():
     sh("lvremove -f a/secret")
     with open(device):
         ask(f"grow 0 {13 * MIB}")
-        assert "lvextend" in refused(f"grow 0 {1024 * MIB}")
+        assert "lvcreate" in refused(f"grow 0 {1024 * MIB}")
     assert content(device) == b"january\n" * MIB + bytes(8 * MIB)
 
 

@@ -694,6 +694,7 @@ static void open_devices(struct disk_host *h)
     h->devices->prepare(h);
     disk_store_set_users(h->store, h->users);
     disk_store_recover_moves(h->store);
+    (void)disk_store_undo_growth(h->store);
     disk_store_convert(h->store);
     disk_store_tidy(h->store);
     disk_host_look(h);

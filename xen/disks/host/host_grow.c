@@ -5,12 +5,12 @@
  * guest goes on with its former size. */
 #include <fcntl.h>
 #include <linux/fs.h>
-#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/host/host_internal.h"
 
 #define CLEARED_AT_ONCE ((64 << 20) / DISK_SECTOR)
@@ -18,6 +18,11 @@
 
 static void grow(struct disk_job *j)
 {
+    const struct disk_record *r = disk_store_find(j->host->store, &j->id);
+
+    /* LVM rounds up. The daemon would follow that by a second growth. */
+    if (r && !r->made)
+        j->sectors = j->extension.sectors;
     if (!j->err)
         j->err = disk_store_grow(j->host->store, &j->id, j->sectors, j->why, sizeof j->why);
 }
@@ -33,17 +38,8 @@ static void extend_work(struct disk_job *j)
         return;
     }
 
-    j->err = disk_store_extend_volume(s, &j->id, j->sectors, &j->added, &j->must_clear, j->why,
-                                      sizeof j->why);
-    if (j->added.sectors || j->must_clear) {
-        const struct disk_record *r = disk_store_find(s, &j->id);
-
-        memcpy(j->path, r->below, sizeof j->path);
-        /* LVM rounds up. The daemon would follow that by a second growth. */
-        if (!r->made)
-            j->sectors = j->added.first + j->added.sectors;
-    }
-    if (!j->must_clear)
+    j->err = disk_store_extend_volume(s, &j->id, j->sectors, &j->extension, j->why, sizeof j->why);
+    if (!j->extension.must_clear)
         grow(j);
 }
 
@@ -58,39 +54,42 @@ static bool may_go_on(const struct disk_job *j)
     bool agent_ends = h->end;
     pthread_mutex_unlock(&h->lock);
     return !agent_ends &&
-           (!h->users || h->users->find(j->path, &user, why, sizeof why) == VI_ENOTFOUND);
+           (!h->users || h->users->find(j->extension.path, &user, why, sizeof why) == VI_ENOTFOUND);
 }
 
 /* BLKZEROOUT passes the cache by, so it touches no sector of the guest's. */
 static void clear_work(struct disk_job *j)
 {
-    const uint64_t end = j->added.first + j->added.sectors;
-    int fd = open(j->path, O_WRONLY | O_CLOEXEC);
+    struct disk_extension *x = &j->extension;
+    const uint64_t end = x->added.first + x->added.sectors;
+    int fd = open(x->path, O_WRONLY | O_CLOEXEC);
     bool well = fd >= 0;
 
-    for (uint64_t at = j->added.first; well && at < end; at += CLEARED_AT_ONCE) {
+    for (uint64_t at = x->added.first; well && at < end; at += CLEARED_AT_ONCE) {
         const uint64_t range[2] = {at * DISK_SECTOR, MIN(end - at, CLEARED_AT_ONCE) * DISK_SECTOR};
         well = may_go_on(j) && !ioctl(fd, BLKZEROOUT, range);
     }
 
-    if (!well || fsync(fd))
+    x->must_clear = !well || fsync(fd);
+    if (x->must_clear)
         j->err = vi_fail(VI_EIO, j->why, sizeof j->why,
-                         "%s was extended, but not cleared: the disk keeps its size until you "
+                         "the new space in %s wasn't cleared: the disk keeps its size until you "
                          "repeat this command",
-                         j->path);
-    if (fd >= 0)
+                         x->path);
+    if (x->is_set_aside)
+        file_close(fd);
+    else if (fd >= 0)
         disk_host_close_file(&j->host->disks, &j->id, fd);
 }
 
 static void end_work(struct disk_job *j)
 {
-    disk_store_cleared(j->host->store, !j->must_clear);
+    j->err = disk_store_cleared(j->host->store, &j->extension, j->err, j->why, sizeof j->why);
     grow(j);
 }
 
 static void cleared(struct disk_job *j)
 {
-    j->must_clear = j->err != 0;
     if (!j->err && disk_way_running(j->host, &j->id))
         j->err = vi_fail(VI_EAGAIN, j->why, sizeof j->why, COPIED);
     disk_job_submit(j, end_work, NULL);
@@ -98,7 +97,7 @@ static void cleared(struct disk_job *j)
 
 static void extended(struct disk_job *j)
 {
-    if (j->must_clear)
+    if (j->extension.must_clear)
         disk_job_apart(j, clear_work, cleared);
     else
         disk_job_done(j);

@@ -44,8 +44,7 @@ struct disk_job {
     uint64_t image_sectors;
     bool fills; /* `record` is to get the image */
     char wish[HOME_WISH];
-    struct disk_range added; /* grow: see disk_store_extend_volume() */
-    bool must_clear;
+    struct disk_extension extension; /* grow */
     enum disk_step step;
     enum disk_worth worth;
     uint8_t hash[HV_HASH_SIZE];

@@ -10,7 +10,7 @@
 
 struct lvm_command {
     const char *const *words;
-    const char *settings; /* sections of lvm.conf other than `devices`; may be NULL */
+    const char *settings; /* as --config takes them, but no filter; may be NULL */
     const char *group;    /* NULL: the last word names it */
 };
 

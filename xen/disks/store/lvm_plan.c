@@ -175,24 +175,38 @@ static unsigned needed_of_drives(const struct disk_home *volume)
     return stack_of_path(volume->path) & ~(DISK_THIN | (is_raid ? DISK_RAID : 0));
 }
 
+int lvm_plan_growth(struct lvm_plan *p, const struct disk_home *volume, const char *group,
+                    char *why, size_t cap)
+{
+    *p = (struct lvm_plan){.of_drives = needed_of_drives(volume)};
+    if (!p->of_drives)
+        return 0;
+    if (!read_drives(p, group))
+        return vi_fail(VI_EIO, why, cap, "LVM doesn't list its drives: see what `vgs %s` says",
+                       group);
+
+    for (unsigned i = 0; i < p->n_drives; i++)
+        if (may_use(p, &p->drives[i]))
+            return 0;
+    return vi_fail(VI_EFULL, why, cap, "%s has no free space that is %s, as %s is", group,
+                   PROPERTIES_TEXT_OF(p->of_drives), volume->path);
+}
+
 int lvm_extend(const struct disk_home *volume, const char *group, uint64_t sectors, char *why,
                size_t cap)
 {
     enum { FIXED = 5 };
-    struct lvm_plan p = {.of_drives = needed_of_drives(volume)};
+    struct lvm_plan p;
     char size[32];
     const char *words[FIXED + LVM_DRIVES_MAX + 1] = {"lvextend", "-q", "-L", size, volume->path};
     unsigned n = FIXED;
 
-    if (p.of_drives && !read_drives(&p, group))
-        return vi_fail(VI_EIO, why, cap, "LVM doesn't list its drives: see what `vgs %s` says",
-                       group);
+    int err = lvm_plan_growth(&p, volume, group, why, cap);
+    if (err)
+        return err;
     for (unsigned i = 0; i < p.n_drives; i++)
         if (may_use(&p, &p.drives[i]))
             words[n++] = p.drives[i].path;
-    if (p.of_drives && n == FIXED)
-        return vi_fail(VI_EFULL, why, cap, "%s has no free space that is %s, as %s is", group,
-                       PROPERTIES_TEXT_OF(p.of_drives), volume->path);
 
     snprintf(size, sizeof size, "%" PRIu64 "s", sectors);
     return lvm_run((struct lvm_command){.words = words, .group = group}, NULL, 0, why, cap);

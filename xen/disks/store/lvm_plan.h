@@ -24,6 +24,9 @@ int lvm_plan(struct lvm_plan *p, const char *group, const struct home_need *need
 /* `size` is as lvcreate takes it. */
 int lvm_create(const struct lvm_plan *p, const char *group, const char *name, const char *size,
                char *why, size_t cap);
+/* Plans plain extents for an active volume, on the drives that keep its properties. */
+int lvm_plan_growth(struct lvm_plan *p, const struct disk_home *volume, const char *group,
+                    char *why, size_t cap);
 /* Enlarges an active volume, but only onto drives that keep its properties. */
 int lvm_extend(const struct disk_home *volume, const char *group, uint64_t sectors, char *why,
                size_t cap);

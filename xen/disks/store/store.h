@@ -165,13 +165,25 @@ bool disk_store_is_thin(const struct disk_store *s, const struct disk_record *r)
  * large enough already. VI_EAGAIN: it holds. VI_EINVAL: it would shrink. */
 int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t sectors, char *why,
                     size_t cap);
+struct disk_extension {
+    char path[DISK_PATH];    /* of the volume with the new sectors; "": there are none */
+    struct disk_range added; /* in that volume */
+    bool must_clear;         /* they have other volumes' old bytes */
+    bool is_set_aside;       /* that volume is a temporary one */
+    uint64_t sectors;        /* of the disk's own volume, once it has them */
+};
+
 /* Call it before that: enlarges the disk's LVM volume, if it has one of the operator's that is too
- * small. *added gets the new sectors. If `must_clear`, they have other volumes' old bytes, and no
- * guest gets them until disk_store_cleared() tells of a success. Until then each call has them in
- * *added, also after a restart. */
+ * small. No guest gets sectors that must be cleared until disk_store_cleared() tells of a success.
+ * If the volume has them already, each call reports them until then, also after a restart. */
 int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint64_t sectors,
-                             struct disk_range *added, bool *must_clear, char *why, size_t cap);
-void disk_store_cleared(struct disk_store *s, bool succeeded);
+                             struct disk_extension *x, char *why, size_t cap);
+/* Ends the clearing. `must_clear` is false by now if that has succeeded, and `err` tells whether
+ * the growth may go on. Returns `err`, or why the volume hasn't grown. */
+int disk_store_cleared(struct disk_store *s, struct disk_extension *x, int err, char *why,
+                       size_t cap);
+/* Removes the temporary volume of a growth that was cut off. Returns whether none is left. */
+bool disk_store_undo_growth(struct disk_store *s);
 /* The sectors that its volume or file has room for, and at least those of the record. */
 uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_record *r);
 

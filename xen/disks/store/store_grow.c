@@ -5,8 +5,12 @@
  * may be longer than the record, as if somebody had enlarged them. Or the device may be shorter,
  * which disk_store_device() mends.
  *
- * Before a thick volume is extended, the file ID.uncleared gets its size: 8 bytes, big-endian.
- * While that exists, the disk doesn't follow its volume, however the clearing has ended. */
+ * A thick volume's new extents are cleared in a temporary volume, whose path is in the file
+ * SET_ASIDE meanwhile. So not even a guest of `xl` ever reads what was in them.
+ *
+ * Where LVM must choose the extents, they are cleared in place. Before such a volume is extended,
+ * the file ID.uncleared gets its size: 8 bytes, big-endian. While that exists, the disk doesn't
+ * follow its volume, however the clearing has ended. */
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -17,10 +21,13 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
+#include "peer/base/log.h"
+#include "xen/disks/store/lvm_extents.h"
 #include "xen/disks/store/store_internal.h"
 #include "xen/disks/store/volumes.h"
 
-#define WHY 200
+#define WHY       200
+#define SET_ASIDE "set-aside"
 
 static uint64_t sectors_of_file(const char *path)
 {
@@ -240,15 +247,70 @@ static int extend_thick(struct disk_store *s, const struct disk_record *r,
     return err;
 }
 
+bool disk_store_undo_growth(struct disk_store *s)
+{
+    char path[DISK_PATH], why[WHY];
+
+    if (!file_read_line(PATH_OF("%s/" SET_ASIDE, s->folder), path, sizeof path))
+        return true;
+    if (volume_exists(HOME_LVM, path) && volume_remove(HOME_LVM, path, why, sizeof why)) {
+        vi_log(VI_LOG_WARN, "disk", "the temporary volume %s can't be removed: %s", path, why);
+        return false;
+    }
+    (void)unlinkat(s->fd, SET_ASIDE, 0);
+    return true;
+}
+
+/* Returns VI_EUNSUPPORTED as lvm_extents_set_aside() does. */
+static int set_aside(struct disk_store *s, const struct disk_record *r,
+                     const struct disk_home *volume, uint64_t more, struct disk_extension *x,
+                     char *why, size_t cap)
+{
+    const int folder_len = (int)(home_leaf(volume->path) - volume->path);
+    int len = snprintf(x->path, sizeof x->path, "%.*sviolin.%s.new", folder_len, volume->path,
+                       ID_TEXT_OF(&r->id));
+
+    if (len >= (int)sizeof x->path)
+        return store_said(why, cap, VI_EINVAL, r, "the name of its volume group is too long");
+    if (!disk_store_undo_growth(s))
+        return store_said(why, cap, VI_EAGAIN, r,
+                          "an earlier growth's volume can't be removed yet");
+    if (file_replace_at(s->fd, SET_ASIDE, x->path, (size_t)len, FILE_DURABLE))
+        return store_said(why, cap, VI_EIO, r, FOLDER_FAILS);
+
+    int err = lvm_extents_set_aside(volume, x->path, more, why, cap);
+    if (!err && disk_sectors(x->path, &x->added.sectors))
+        err = store_said(why, cap, VI_EIO, r, "its temporary volume doesn't appear");
+    if (err) {
+        (void)disk_store_undo_growth(s);
+        *x = (struct disk_extension){.sectors = x->sectors};
+        return err;
+    }
+
+    x->must_clear = x->is_set_aside = true;
+    s->clears = r->id;
+    return 0;
+}
+
+static int measure_extended(struct disk_store *s, const struct disk_record *r,
+                            struct disk_extension *x, char *why, size_t cap)
+{
+    const uint64_t wanted = x->sectors;
+
+    s->pool->thin.list_again = 0;
+    if (disk_sectors(r->below, &x->sectors) || x->sectors < wanted)
+        return store_said(why, cap, VI_EIO, r, "its volume hasn't got its new size");
+    return 0;
+}
+
 int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint64_t sectors,
-                             struct disk_range *added, bool *must_clear, char *why, size_t cap)
+                             struct disk_extension *x, char *why, size_t cap)
 {
     const struct disk_record *there = disk_store_find(s, id);
     struct disk_home volume;
-    uint64_t had, has;
+    uint64_t had;
 
-    *added = (struct disk_range){0};
-    *must_clear = false;
+    *x = (struct disk_extension){.sectors = sectors};
     bool is_lvm = there && there->below[0] && !disk_is_qcow2(there) &&
                   home_of_path(&volume, there->below, false) &&
                   (volume.kind == HOME_LVM || volume.kind == HOME_THIN);
@@ -266,29 +328,61 @@ int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint6
     int err = check_growth(s, there, sectors, why, cap);
     if (!err)
         err = disk_store_check_true(s, there, why, cap);
+    if (!err && is_thick && !resumes) {
+        const int result = set_aside(s, &r, &volume, sectors - had, x, why, cap);
+
+        if (result != VI_EUNSUPPORTED)
+            return result;
+    }
+
     if (!err && !is_thick)
         err = admit_to_pool(s, &r, sectors - had, why, cap);
     if (!err)
         err = is_thick ? extend_thick(s, &r, &volume, sectors, &had, why, cap)
                        : volume_extend(&volume, sectors, why, cap);
-    if (err)
+    if (err || (err = measure_extended(s, &r, x, why, cap)) != 0)
         return err;
 
-    s->pool->thin.list_again = 0;
-    if (disk_sectors(r.below, &has) || has < sectors)
-        return store_said(why, cap, VI_EIO, &r, "its volume hasn't got its new size");
-    *added = (struct disk_range){had, has - had};
-    *must_clear = is_thick;
-    if (*must_clear)
+    memcpy(x->path, r.below, sizeof x->path);
+    x->added = (struct disk_range){had, x->sectors - had};
+    x->must_clear = is_thick;
+    if (x->must_clear)
         s->clears = r.id;
     return 0;
 }
 
-void disk_store_cleared(struct disk_store *s, bool succeeded)
+/* The clearing has taken long, so the disk may have gone or changed meanwhile. */
+static int take_cleared_extents(struct disk_store *s, const struct vi_id *id,
+                                struct disk_extension *x, char *why, size_t cap)
 {
-    if (succeeded)
-        store_set_mark(s, &s->clears, UNCLEARED, false);
+    const struct disk_record *r = disk_store_find(s, id);
+    struct disk_home volume;
+
+    if (!r || !home_of_path(&volume, r->below, false) || volume.kind != HOME_LVM)
+        return vi_fail(VI_ESTATE, why, cap, "the disk has left its volume meanwhile");
+
+    int err = check_growth(s, r, x->sectors, why, cap);
+    if (!err)
+        err = disk_store_check_true(s, r, why, cap);
+    if (!err)
+        err = lvm_extents_hand_over(x->path, &volume, x->sectors, why, cap);
+    return err ? err : measure_extended(s, r, x, why, cap);
+}
+
+int disk_store_cleared(struct disk_store *s, struct disk_extension *x, int err, char *why,
+                       size_t cap)
+{
+    const struct vi_id id = s->clears;
+
     s->clears = (struct vi_id){0};
+    if (x->is_set_aside) {
+        if (!err)
+            err = take_cleared_extents(s, &id, x, why, cap);
+        (void)disk_store_undo_growth(s);
+    } else if (!x->must_clear) {
+        store_set_mark(s, &id, UNCLEARED, false);
+    }
+    return err;
 }
 
 /* ---- a copy that its disk has outgrown */
