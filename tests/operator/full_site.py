@@ -1,7 +1,7 @@
 """Jobs and other guests want all CPUs of the home, while one of its hosts shuts down or is drained.
 
 - No guest loses power, or holds up a drain, if another host has the memory for it and no rule keeps it.
-- A small guest that stays in a shutdown is saved, since its host has the time and the space for that.
+- A guest that stays in a shutdown is saved, since its host has the time and the space for that.
 - No guest comes to that host meanwhile.
 - In mode `auto`, jobs that aren't parked soon stop sharing CPUs."""
 import collections
@@ -58,11 +58,12 @@ class FullSite:
     # ---- the guests
 
     def draw_guests(self, host):
-        """The first one wants all CPUs. A second one may be pinned, or too large for other hosts."""
+        """The first one wants all CPUs. A second one may be pinned, large, or both."""
         env = f"full{len(self.removed) + len(self.guests)}"
         first = Guest(env, cpus_of(host), is_job=self.dice.random() < 0.6)
-        seconds = [[], [Guest(f"{env}s", 1)], [Guest(f"{env}p", 1, is_pinned=True)],
-                   [Guest(f"{env}l", 1, mib=min(free_mib(host) * 2 // 3, 4096))]]
+        large_mib = min(free_mib(host) * 2 // 3, 4096)
+        pinned = Guest(f"{env}p", 1, mib=self.dice.choice([SMALL_MIB, large_mib]), is_pinned=True)
+        seconds = [[], [Guest(f"{env}s", 1)], [pinned], [Guest(f"{env}l", 1, mib=large_mib)]]
         return [first, *self.dice.choice(seconds)]
 
     def create(self, guest, host):
@@ -106,11 +107,11 @@ class FullSite:
 
     def check_saved(self, host):
         places = self.places()
-        stayed = [guest for guest in self.guests if guest.name not in places and guest.mib == SMALL_MIB]
+        stayed = [guest for guest in self.guests if guest.name not in places]
         for guest in stayed:
             status = call(host.socket, "guest.show", {"guest": guest.name})["status"]
             assert status["reason"] == "saved", f"{guest.name} has lost power in the shutdown of {host.name}: {status}"
-            self.world.note("a guest is saved in a shutdown of a full site")
+            self.world.note(f"a {'small' if guest.mib == SMALL_MIB else 'large'} guest is saved in a shutdown of a full site")
 
     def take_turns(self, but):
         vcpus = {guest.name: guest.vcpus for guest in self.guests if guest.is_job}
