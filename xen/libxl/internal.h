@@ -548,8 +548,8 @@ void backend_slow_recall(struct backend *lx, struct backend_dom *dom);
 int backend_sched_get(struct backend *lx, uint32_t domid, libxl_domain_sched_params *s);
 /* As libxl_domain_sched_params_set(), but no pulse undoes it. */
 int backend_sched_set(struct backend *lx, uint32_t domid, const libxl_domain_sched_params *s);
-/* The guest gets `own` as its own cap. Returns the one that Xen must have now. */
-uint32_t backend_sched_cap(struct backend *lx, uint32_t domid, uint32_t own);
+/* Notes that the guest gets `cap` while it isn't slowed. Returns the one that Xen must have now. */
+uint32_t backend_sched_cap(struct backend *lx, uint32_t domid, uint32_t cap);
 
 /* ---- file.c: a guest's own file */
 

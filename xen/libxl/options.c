@@ -79,7 +79,7 @@ static void take_store(struct leaving *l, const struct option *o, json_t *v)
     {
         const char *text = json_string_value(e);
         if (!strcmp(key, OPTION_LEVEL_KEY) || !strcmp(key, OPTION_OWN_KEY) ||
-            !strcmp(key, OPTION_SLOWED_KEY))
+            !strcmp(key, OPTION_SLOWED_KEY) || !strcmp(key, OPTION_LIMITED_KEY))
             continue; /* the peer says these anew */
         if (text && vi_text_is_printable(text) && o->ok(key))
             append(l, o, key, text);

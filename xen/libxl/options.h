@@ -17,8 +17,9 @@
 /* Under this key, `xsdata` keeps the value of HV_OPTION_LEVEL for the guest's reboots. */
 #define OPTION_LEVEL_KEY "violin-cpu-level"
 /* Under these keys, it has the notes of own.c and slow.c for `xl save` and `xl migrate`. */
-#define OPTION_OWN_KEY    "violin-own"
-#define OPTION_SLOWED_KEY "violin-slowed"
+#define OPTION_OWN_KEY     "violin-own"
+#define OPTION_SLOWED_KEY  "violin-slowed"
+#define OPTION_LIMITED_KEY "violin-limited"
 
 enum option_fate { OPTION_TOLD, OPTION_CARRIED, OPTION_HARMLESS, OPTION_REFUSED };
 

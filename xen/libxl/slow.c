@@ -3,7 +3,10 @@
  * A note in xenstore has both caps, and is written first, so that the next agent can lift the cap
  * if this one dies. The note is kept by UUID: if the guest reboots meanwhile, xl gives the new
  * domain the cap that the old one had. A cap that somebody else has set since then stays.
- * A copy in the guest's configuration follows it through `xl save` and `xl migrate`. */
+ * A copy in the guest's configuration follows it through `xl save` and `xl migrate`.
+ *
+ * The cap of a lender's limit has such a copy, too. A domain that is built with that cap gets its
+ * own back like a slowed one, and the daemon of its new host then applies its limit anew. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,19 +18,37 @@
 
 #define NOTE_NODE    "/tool/violin/slowed/%s"
 #define BROUGHT_NODE "/local/domain/%u/" OPTION_SLOWED_KEY
+#define LIMITED_NODE "/local/domain/%u/" OPTION_LIMITED_KEY
+
+/* Reads a note with a guest's own cap and a lower one of Violin's, and frees its text. */
+static bool take_caps(char *text, uint32_t *own, uint32_t *lower)
+{
+    uint64_t first, second;
+    const bool is_good = text && guest_pair_parse(text, &first, &second) == 0;
+
+    free(text);
+    if (is_good) {
+        *own = (uint32_t)first;
+        *lower = (uint32_t)second;
+    }
+    return is_good;
+}
 
 void backend_slow_recall(struct backend *lx, struct backend_dom *dom)
 {
     char *text = backend_xs_read(lx, NOTE_NODE, UUID_TEXT_OF(&dom->uuid));
-    uint64_t own, slowed;
+    uint32_t own, limit;
 
     if (!text)
         text = backend_xs_read(lx, BROUGHT_NODE, dom->domid);
-    if (text && guest_pair_parse(text, &own, &slowed) == 0) {
-        dom->own_cap = (uint32_t)own;
-        dom->slowed = (uint32_t)slowed;
-    }
-    free(text);
+    const bool is_slowed = take_caps(text, &dom->own_cap, &dom->slowed);
+
+    if (!take_caps(backend_xs_read(lx, LIMITED_NODE, dom->domid), &own, &limit))
+        return;
+    if (!is_slowed)
+        dom->slowed = limit;
+    if (!is_slowed || dom->own_cap == limit)
+        dom->own_cap = own;
 }
 
 static bool note(struct backend *lx, struct backend_dom *dom, uint32_t own, uint32_t slowed)
@@ -81,13 +102,6 @@ int backend_sched_set(struct backend *lx, uint32_t domid, const libxl_domain_sch
     return rc;
 }
 
-uint32_t backend_sched_cap(struct backend *lx, uint32_t domid, uint32_t own)
-{
-    struct backend_dom *dom = backend_find(lx, domid);
-
-    return dom && dom->slowed && note(lx, dom, own, dom->slowed) ? dom->slowed : own;
-}
-
 /* The guest's cap without Violin's; -1: not known. */
 static int own_cap(struct backend *lx, uint32_t domid)
 {
@@ -98,6 +112,42 @@ static int own_cap(struct backend *lx, uint32_t domid)
     cap = backend_sched_get(lx, domid, &s) ? -1 : s.cap;
     libxl_domain_sched_params_dispose(&s);
     return cap;
+}
+
+/* Returns the cap that the guest had before a limit gave it the `present` one. */
+static uint32_t cap_before_limit(struct backend *lx, uint32_t domid, uint32_t present)
+{
+    libxl_domain_config c;
+    uint32_t own = present, limit = present;
+
+    libxl_domain_config_init(&c);
+    if (backend_stored(lx, domid, &c))
+        for (char **pair = c.c_info.xsdata; pair && *pair; pair += 2)
+            if (!strcmp(pair[0], OPTION_LIMITED_KEY))
+                (void)take_caps(strdup(pair[1]), &own, &limit);
+    libxl_domain_config_dispose(&c);
+    return limit == present ? own : present;
+}
+
+static void note_limit(struct backend *lx, uint32_t domid, uint32_t present, uint32_t cap)
+{
+    const uint32_t own = cap_before_limit(lx, domid, present);
+    const bool is_lower = cap && (!own || cap < own);
+    char text[32];
+
+    snprintf(text, sizeof text, "%u %u", own, cap);
+    (void)backend_store_note(lx, domid, OPTION_LIMITED_KEY, is_lower ? text : NULL);
+    (void)backend_xs_write(lx, NULL, LIMITED_NODE, domid);
+}
+
+uint32_t backend_sched_cap(struct backend *lx, uint32_t domid, uint32_t cap)
+{
+    struct backend_dom *dom = backend_find(lx, domid);
+    const int present = own_cap(lx, domid);
+
+    if (present >= 0 && (uint32_t)present != cap)
+        note_limit(lx, domid, (uint32_t)present, cap);
+    return dom && dom->slowed && note(lx, dom, cap, dom->slowed) ? dom->slowed : cap;
 }
 
 static int set_cap(struct backend *lx, uint32_t domid, int cap)
@@ -147,5 +197,7 @@ void backend_unslow(struct backend *lx, struct backend_dom *dom)
     backend_guard_cap(lx, dom);
     (void)backend_store_note(lx, dom->domid, OPTION_SLOWED_KEY, NULL);
     (void)backend_xs_write(lx, NULL, BROUGHT_NODE, dom->domid);
+    if (take_caps(backend_xs_read(lx, LIMITED_NODE, dom->domid), &(uint32_t){0}, &(uint32_t){0}))
+        note_limit(lx, dom->domid, (uint32_t)own, (uint32_t)own);
     (void)backend_xs_write(lx, NULL, NOTE_NODE, UUID_TEXT_OF(&dom->uuid));
 }

@@ -224,6 +224,27 @@ static void test_a_guest_that_was_saved_while_slowed_gets_its_cap_back(void **un
     assert_int_equal(dom->slowed, 0);
 }
 
+static void test_a_lenders_limit_doesnt_become_the_guests_cap(void **unused)
+{
+    (void)unused;
+    for (int own = 0; own <= 300; own += 300) {
+        is.cap = own;
+        is.cap = (int)backend_sched_cap(&lx, dom->domid, 80);
+        start_agent(dom->domid);
+        is.cap = (int)backend_sched_cap(&lx, dom->domid, 40);
+        backend_slow(&lx, dom, 20); /* a migration that fails leaves the limit */
+        backend_unslow(&lx, dom);
+        assert_int_equal(is.cap, 40);
+
+        xl_restores(1024, json_object());
+        backend_unslow(&lx, dom);
+        assert_int_equal(is.cap, own);
+        assert_null(strstr(is.stored, OPTION_LIMITED_KEY));
+        start_agent(dom->domid);
+        assert_int_equal(dom->slowed, 0);
+    }
+}
+
 static void test_a_disk_that_xl_attaches_meanwhile_stays(void **unused)
 {
     (void)unused;
@@ -240,6 +261,7 @@ int main(void)
         cmocka_unit_test_setup(test_a_guest_that_returns_has_the_newer_note, xl_creates),
         cmocka_unit_test_setup(test_a_guest_that_was_saved_while_slowed_gets_its_cap_back,
                                xl_creates),
+        cmocka_unit_test_setup(test_a_lenders_limit_doesnt_become_the_guests_cap, xl_creates),
         cmocka_unit_test_setup(test_a_disk_that_xl_attaches_meanwhile_stays, xl_creates)};
 
     lx.ctx = (libxl_ctx *)context;
