@@ -315,6 +315,7 @@ struct datapath *datapath_start(const struct datapath_config *cfg)
     pthread_mutex_init(&d->owner, NULL);
     pthread_mutex_init(&d->mail, NULL);
     pthread_mutex_init(&d->holds.lock, NULL);
+    pthread_mutex_init(&d->saved.lock, NULL);
     for (unsigned i = 0; i < SWITCH_ENVS; i++)
         pthread_mutex_init(&d->rates_lock[i], NULL);
     outlets_open(d);
@@ -346,12 +347,14 @@ void datapath_stop(struct datapath *d)
     taps_free(d);
     via_free(d);
     holds_free(d);
+    free(d->saved.guest);
     outlets_close(d);
     keys_free(d);
     switch_table_free(atomic_load(&d->table));
     pthread_mutex_destroy(&d->owner);
     pthread_mutex_destroy(&d->mail);
     pthread_mutex_destroy(&d->holds.lock);
+    pthread_mutex_destroy(&d->saved.lock);
     for (unsigned i = 0; i < SWITCH_ENVS; i++)
         pthread_mutex_destroy(&d->rates_lock[i]);
     free(d);

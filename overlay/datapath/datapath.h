@@ -149,6 +149,19 @@ enum datapath_hold {
 void datapath_hold(struct datapath *d, const struct vi_id *env, const uint8_t mac[6],
                    enum datapath_hold what);
 
+/* A saved guest has no port in the bridge. The data path answers ARP in its place, and notes a new
+ * TCP connection to it, unless a cluster's housekeeping makes that. */
+struct datapath_saved {
+    struct vi_id env, guest;
+    uint8_t mac[6], ip[IP_BYTES];
+};
+/* Replaces the list of these guests, and forgets which of them were called. */
+void datapath_set_saved(struct datapath *d, const struct datapath_saved *guests, unsigned n);
+/* Hands over the guests to which somebody has tried to connect. `each` must not call the data
+ * path. */
+void datapath_collect_called(struct datapath *d, void (*each)(void *arg, const struct vi_id *guest),
+                             void *arg);
+
 void datapath_counters(struct datapath *d, struct datapath_counters *out);
 /* Counted since the environment was opened here. Returns false if it isn't open. */
 bool datapath_env_counters(struct datapath *d, const struct vi_id *env,

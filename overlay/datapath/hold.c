@@ -14,9 +14,7 @@
 #define PACE_BYTES (128u << 10)
 #define LOOK       (100 * VI_MSEC) /* for old frames, and for a session with the guest's new host */
 
-/* A bridge that gets a local station's frame from the TAP would look for that station there. So
- * such frames get this sender, which IP and ARP don't mind. Other protocols' are dropped. */
-static const uint8_t stand_in[6] = {0x02, 'v', 'i', 'o', 'l', 'n'};
+const uint8_t datapath_stand_in[6] = {0x02, 'v', 'i', 'o', 'l', 'n'};
 
 /* ---- the list; the caller holds its lock ---- */
 
@@ -189,12 +187,12 @@ bool hold_from_peer(struct worker *w, const struct switch_env_table *t,
 
 /* ---- delivering them ---- */
 
-/* Returns false if the frame must be dropped instead. */
+/* Returns false if the frame must be dropped instead, since its protocol would mind. */
 static bool hide_sender(struct held_frame *f)
 {
     unsigned type = get_be16(f->bytes + 12);
 
-    memcpy(f->bytes + 6, stand_in, 6);
+    memcpy(f->bytes + 6, datapath_stand_in, 6);
     return f->layers.proto || type == 0x0800 || type == 0x86dd || type == 0x0806;
 }
 

@@ -346,6 +346,15 @@ struct holds {
     } hold[DATAPATH_HOLDS];
 };
 
+struct saved_list {
+    pthread_mutex_t lock; /* protects what follows, but `n` may be read without it */
+    _Atomic unsigned n;
+    struct saved_listener {
+        struct datapath_saved is;
+        bool is_called;
+    } * guest;
+};
+
 struct datapath {
     struct datapath_config cfg;
     struct datapath_offload offload;
@@ -362,6 +371,7 @@ struct datapath {
     pthread_mutex_t rates_lock[SWITCH_ENVS]; /* apart, so that unused rates take no memory */
     struct outlets outlets;
     struct holds holds;
+    struct saved_list saved;
     /* protects what the owner writes against other callers; our own threads never take it */
     pthread_mutex_t owner;
     struct path *paths;
@@ -442,6 +452,20 @@ bool hold_from_peer(struct worker *w, const struct switch_env_table *t,
 /* Delivers what may go on. Only for the first thread. Returns when to call it again. */
 vi_time hold_turn(struct worker *w);
 void holds_free(struct datapath *d);
+/* A bridge that gets a station's frame from the TAP looks for that station there. So frames in the
+ * name of one that isn't behind the TAP get this sender, which IP and ARP don't mind. */
+extern const uint8_t datapath_stand_in[6];
+
+/* saved.c */
+void saved_hear(struct worker *w, const struct switch_env_table *t, const uint8_t *frame,
+                size_t len);
+/* Returns whether a frame with this decision may be for a saved guest. It is cheap enough for every
+ * frame. */
+static inline bool saved_may_hear(const struct worker *w, const struct forward_decision *f)
+{
+    return !f->dst_known && f->to != FORWARD_DROP &&
+           atomic_load_explicit(&w->d->saved.n, memory_order_relaxed);
+}
 
 /* tx.c */
 void tx_frame(struct worker *w, const struct switch_env_table *t, unsigned peer, struct way way,

@@ -57,6 +57,8 @@ static bool address(struct worker *w, const struct tap *tap, const struct switch
         seen_claim(w, &t->env, frame, p->len);
     else if (f->learn)
         seen_stranger(w, &t->env, frame, f->learn_again);
+    if (saved_may_hear(w, f))
+        saved_hear(w, t, frame, p->len);
     if (hold_from_tap(w, t, f, frame, p->len, &p->layers))
         return false;
     if (f->to == FORWARD_DROP) {

@@ -141,6 +141,8 @@ static void frame_in(struct worker *w, const struct session *s, uint16_t queue, 
         return;
     }
     f = *decide(w, t, s, flags & FLAG_AGAIN, frame, len);
+    if (saved_may_hear(w, &f))
+        saved_hear(w, t, frame, len);
     if (hold_from_peer(w, t, &f, frame, len, flags))
         return;
     if (f.to == FORWARD_PEER) {

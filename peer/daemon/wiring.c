@@ -280,6 +280,7 @@ static void guests_listed(struct daemon *d)
     handover_guests(d);
     usage_count(d);
     gains_count(d);
+    provision_listen_for_saved(d);
     queue_guests_listed(d);
 }
 

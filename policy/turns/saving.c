@@ -87,6 +87,16 @@ static enum turn_unsaved obstacle_of_hosts(struct turn_job *j)
     return obstacle || is_head_reported == has_head ? obstacle : TURN_UNSAVED_HEAD;
 }
 
+static bool is_called(const struct turn_job *j)
+{
+    const struct turn_spot *x;
+
+    EACH_SPOT (j, x)
+        if (x->is.is_called)
+            return true;
+    return false;
+}
+
 static void give_up(vi_time now, struct turn_job *j)
 {
     turn_restore(now, j);
@@ -102,7 +112,7 @@ void turn_saving_update(const struct turns *s, vi_time now, struct turn_job *j)
     v->is_ordered &= j->shape.running > 0;
     j->shape.is_active |= j->shape.saved && turn_job_starts_nodes(j);
     if (turn_is_saved(j)) {
-        v->wants_turn |= turn_job_starts_nodes(j);
+        v->wants_turn |= turn_job_starts_nodes(j) || is_called(j);
         v->failures = 0;
         j->shape.is_active = v->wants_turn;
         return;

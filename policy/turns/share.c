@@ -110,6 +110,7 @@ static void count_saving(struct turn_share *x, const struct turn_guest *g)
     r->saved_kb += g->is_saved ? g->kb : 0;
     r->save_s += g->save_s;
     r->restore_s += g->restore_s;
+    r->is_called |= g->is_held && g->is_called;
     r->has_head |= g->has_head;
     r->obstacle = r->obstacle ? r->obstacle : g->obstacle;
 }

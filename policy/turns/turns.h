@@ -65,6 +65,7 @@ struct turn_guest {
 
     /* The queue has saved the node, or is saving it, and hasn't ordered it back. */
     bool is_held;
+    bool is_called;             /* a user has tried to connect to it meanwhile */
     bool is_saved;              /* the node has no domain that runs, and needs `kb` to get one */
     enum turn_unsaved obstacle; /* of a head: TURN_UNSAVED_HEAD unless Violin has prepared it */
     bool has_head;              /* the node is known to be in a cluster with a head */

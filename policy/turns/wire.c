@@ -115,6 +115,7 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
             F_UINT(turn_msg, report.obstacle, INT8_MAX),
             F_BOOL(turn_msg, report.has_head),
             F_BOOL(turn_msg, report.is_head_here),
+            F_BOOL(turn_msg, report.is_called),
             F_STRUCT(turn_msg, report.needs, place_request_codec)),
         F_WHEN(turn_msg, kind, IS(TURN_MSG_ORDER),
             F_BOOL(turn_msg, order.saves),

@@ -53,6 +53,7 @@ struct turn_report {
     enum turn_unsaved obstacle; /* of the nodes, or of the head */
     bool has_head;              /* the job is known to have one */
     bool is_head_here;
+    bool is_called; /* a user waits for a saved node */
     struct place_request needs;
 };
 

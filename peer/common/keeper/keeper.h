@@ -118,6 +118,7 @@ struct kept_guest {
         vi_time since;           /* when the hypervisor was first asked for that save */
         struct vi_id job;        /* its environment's job that has last ordered a save or start */
         bool is_beside_file; /* its paused domain has outlasted a restore that has left the file */
+        bool is_called;      /* a user has tried to connect to it since the queue has saved it */
     } save;
 
     /* order.c */

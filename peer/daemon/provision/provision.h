@@ -7,6 +7,9 @@
 #include "peer/daemon/envmove/envmove.h"
 #include "peer/daemon/provision/core.h"
 
+/* called.c. Call it after each new list of guests. */
+void provision_listen_for_saved(struct daemon *d);
+
 /* provision.c */
 int provision_open(struct daemon *d, char *why, size_t cap);
 /* Reads the records of the store, and goes on with what they say. The host's boot id must be known,

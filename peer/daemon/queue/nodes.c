@@ -137,6 +137,7 @@ static bool describe_saved(struct daemon *d, const struct found_guest *g, struct
                                .vcpus = description.vcpus,
                                .kb = is->saved.kb,
                                .is_held = guest_awaits_turn(is),
+                               .is_called = g->kept->save.is_called,
                                .is_saved = !g->listed || is->saved.phase == SAVE_RESTORED ||
                                            (guest_is_saved(is) && !guest_awaits_turn(is))};
     out->disk_kb = host_disk_space_kb(d, disks, found_disks(g, disks));

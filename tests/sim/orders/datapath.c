@@ -48,6 +48,18 @@ STAND_IN(void, datapath_hold, struct datapath *d, const struct vi_id *env, const
     (void)d, (void)env, (void)mac, (void)what;
 }
 
+STAND_IN(void, datapath_set_saved, struct datapath *d, const struct datapath_saved *guests,
+         unsigned n)
+{
+    (void)d, (void)guests, (void)n;
+}
+
+STAND_IN(void, datapath_collect_called, struct datapath *d,
+         void (*each)(void *arg, const struct vi_id *guest), void *arg)
+{
+    (void)d, (void)each, (void)arg;
+}
+
 STAND_IN(void, datapath_inject, struct datapath *d, const uint8_t *data, size_t len)
 {
     (void)d, (void)data, (void)len;

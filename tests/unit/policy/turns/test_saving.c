@@ -247,6 +247,18 @@ static void test_a_start_of_saved_idle_nodes_asks_for_their_turn(void **state)
     assert_true(runs(slow));
 }
 
+static void test_a_connection_to_one_saved_idle_node_asks_for_the_turn_of_all(void **state)
+{
+    (void)state;
+    save_idle_nodes();
+    slow->node[1].is_called = true;
+    RUN_UNTIL(runs(slow), 2 * SWAP);
+    assert_true(is_saved(quick));
+
+    run_for(3 * VI_MIN); /* its owner has the time to log in */
+    assert_true(runs(slow));
+}
+
 /* ---- reservations ---- */
 
 static void test_a_job_behind_idle_nodes_is_stuck_and_closes_no_host(void **state)
@@ -300,6 +312,7 @@ int main(void)
         WORLD_TEST(test_a_new_representative_restores_the_job),
         WORLD_TEST(test_idle_nodes_are_saved_until_their_memory_is_free_again),
         WORLD_TEST(test_a_start_of_saved_idle_nodes_asks_for_their_turn),
+        WORLD_TEST(test_a_connection_to_one_saved_idle_node_asks_for_the_turn_of_all),
         WORLD_TEST(test_a_job_behind_idle_nodes_is_stuck_and_closes_no_host),
         WORLD_TEST(test_only_jobs_that_delay_nobody_pass_the_first_one_that_waits),
     };

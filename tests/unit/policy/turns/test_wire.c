@@ -97,6 +97,7 @@ static void draw_report(struct turn_report *r)
     r->obstacle = up_to(TURN_UNSAVED_REASONS - 1);
     r->has_head = up_to(1);
     r->is_head_here = up_to(1);
+    r->is_called = up_to(1);
     draw_needs(&r->needs, PLACE_ENTRIES);
 }
 

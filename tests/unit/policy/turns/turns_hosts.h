@@ -34,7 +34,7 @@ struct node {
     struct host *host, *goes_to;
     vi_time started_at, arrives_at;
     bool is_head, is_stopped, is_parked;
-    bool is_held, is_saved;
+    bool is_held, is_saved, is_called;
     vi_time copied_at; /* when its save or its restore is complete; 0: none is under way */
     double cpu_s, denied_s;
 };
@@ -267,6 +267,7 @@ static inline unsigned hook_guests(void *arg, const struct turn_guest **out)
                                                 .vcpus = x->job->vcpus,
                                                 .kb = x->is_head ? 0 : x->job->gib * GIB,
                                                 .is_held = x->is_held,
+                                                .is_called = x->is_called,
                                                 .is_saved = x->is_saved,
                                                 .obstacle = obstacle_of(x),
                                                 .save_s = x->job->save_s,
