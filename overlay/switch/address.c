@@ -113,8 +113,10 @@ void switch_addresses_tick(struct vswitch *s, vi_time now, struct senv *e)
             e->addresses_new = e->addresses_tell = true;
         }
     }
-    for (unsigned k = 0; e->addresses_tell && k < e->n_others; k++)
+    for (unsigned k = 0; e->addresses_tell && k < e->n_others; k++) {
         switch_say_addresses(s, e, &e->others[k], true);
+        e->others[k].refreshes = REFRESHES; /* nobody acknowledges this message */
+    }
     if (e->addresses_new)
         switch_changed(s, e);
     e->addresses_new = e->addresses_tell = false;

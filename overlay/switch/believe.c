@@ -88,6 +88,16 @@ static void forget_unsaid(struct vswitch *s, struct senv *e, const struct other 
     }
 }
 
+bool switch_believes_all(const struct senv *e, const struct other *o)
+{
+    unsigned n = 0;
+
+    for (const struct stated *m = e->stated; m < e->stated + e->n_stated; m++)
+        n += m->used && !m->gone && !m->unstated && m->counter == o->counter &&
+             vi_id_equal(&m->peer, &o->peer);
+    return o->is_whole && n == o->n_told;
+}
+
 /* A smaller counter is that of a late message, unless the greater one has stayed away for long.
  * Then the host was restored from a backup, and its clock is behind what it once showed. */
 static bool counts_anew(const struct vswitch *s, struct senv *e, struct other *o)
@@ -122,6 +132,7 @@ static void take_statement(struct vswitch *s, const struct vi_id *from,
     if (m->counter > o->counter) {
         o->counter = m->counter;
         o->parts_seen = 0;
+        o->is_whole = false;
     }
     if (o->number != m->number) {
         o->number = (uint16_t)m->number;
@@ -132,7 +143,10 @@ static void take_statement(struct vswitch *s, const struct vi_id *from,
             believe(s, e, from, m->stated[i].mac, &m->stated[i].guest, m->stated[i].epoch,
                     m->counter);
     o->parts_seen |= 1U << m->part;
+    if (m->part == m->parts - 1)
+        o->n_told = m->part * PER_PART + m->n;
     if (o->parts_seen == (m->parts == PARTS_MAX ? UINT32_MAX : (1U << m->parts) - 1)) {
+        o->is_whole = true;
         forget_unsaid(s, e, o);
         switch_send(s, from,
                     &(struct switch_message){SWITCH_MSG_ACK, e->id, .counter = m->counter});

@@ -6,11 +6,15 @@
 #include "overlay/switch/wire.h"
 #include "peer/base/queue.h"
 
-#define EFFECTS     512
-#define AGAIN       (500 * VI_MSEC)
-#define REFRESH     (10 * VI_SEC)
-#define ASKS        20            /* how often a statement is requested, at intervals of AGAIN */
-#define RECORD_MOST (60 * VI_SEC) /* how long a record may take by gossip */
+#define EFFECTS 512
+#define AGAIN   (500 * VI_MSEC)
+#define REFRESH (10 * VI_SEC)
+/* After a change, a statement is repeated so many times at intervals of REFRESH. From then on, a
+ * host repeats the statement of only one environment in each REFRESH_SPACING. */
+#define REFRESHES       6
+#define REFRESH_SPACING (VI_SEC / 3)
+#define ASKS            20 /* how often a statement is requested, at intervals of AGAIN */
+#define RECORD_MOST     (60 * VI_SEC) /* how long a record may take by gossip */
 /* this many new hosts are asked for their statements at once; more than that are asked by the
  * tick */
 #define GREETED 8
@@ -65,7 +69,11 @@ struct other {
     uint32_t parts_seen; /* the parts of that statement that have come */
     uint64_t acked;      /* the newest of our statements that it has acknowledged */
     vi_time last_sent;
-    unsigned asks; /* how often we have requested its statement */
+    unsigned refreshes; /* that are left of REFRESHES */
+    bool is_whole;      /* all parts of its newest statement have come */
+    unsigned n_told;    /* MAC addresses in that statement */
+    vi_time checked;    /* when we last compared it with what we believe */
+    unsigned asks;      /* how often we have requested its statement */
     /* For a host that is known by a transfer only, while its own record is under way: when it is
      * forgotten. Otherwise VI_NEVER. */
     vi_time until;
@@ -166,8 +174,12 @@ void switch_say(struct vswitch *s, struct senv *e, struct other *o, vi_time now)
 void switch_ask(struct vswitch *s, const struct senv *e, struct other *o);
 void switch_say_to_all(struct vswitch *s, struct senv *e, vi_time now);
 void switch_tell_transfer(struct vswitch *s, const struct senv *e, const uint8_t *data, size_t len);
+/* Repeats statements that are due, and asks for those that we lack. n_envs: of this host. */
+void switch_say_tick(struct vswitch *s, struct senv *e, unsigned n_envs, vi_time now);
 
 /* believe.c */
+/* Do we have that host's whole statement, and believe each address in it? */
+bool switch_believes_all(const struct senv *e, const struct other *o);
 /* Returns NULL if there is none, or with `make` if there is no room. */
 struct stated *switch_find_stated(struct senv *e, const uint8_t mac[6], bool make);
 /* Returns the index of a host that has a guest by a valid transfer. It takes part in the

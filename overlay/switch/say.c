@@ -26,12 +26,59 @@ void switch_say(struct vswitch *s, struct senv *e, struct other *o, vi_time now)
     switch_say_seen(s, e, o, false);
     switch_say_learned(s, e, o, false);
     o->last_sent = now;
+    o->refreshes = REFRESHES;
 }
 
 void switch_ask(struct vswitch *s, const struct senv *e, struct other *o)
 {
     switch_send(s, &o->peer, &(struct switch_message){SWITCH_MSG_ASK, .env = e->id});
     o->asks++;
+}
+
+/* Other hosts forget learned addresses that aren't repeated. */
+static vi_time interval_of(const struct senv *e, const struct other *o, unsigned n_envs,
+                           vi_time now)
+{
+    vi_time spaced = n_envs * REFRESH_SPACING;
+
+    if (o->acked < e->counter || now < e->insists_until)
+        return AGAIN;
+    return o->refreshes || e->n_own || spaced < REFRESH ? REFRESH : spaced;
+}
+
+static void repeat_if_due(struct vswitch *s, struct senv *e, struct other *o, unsigned n_envs,
+                          vi_time now)
+{
+    vi_time interval = interval_of(e, o, n_envs, now);
+    unsigned left = o->refreshes;
+    if (now - o->last_sent < interval)
+        return;
+
+    switch_say(s, e, o, now);
+    if (interval != AGAIN)
+        o->refreshes = left ? left - 1 : 0;
+}
+
+/* What was refused or forgotten may be believable now, and its host may not repeat it for long. */
+static void ask_if_in_doubt(struct vswitch *s, struct senv *e, struct other *o, vi_time now)
+{
+    if (e->away || now - o->heard < REFRESH + 2 * AGAIN || now - o->checked < REFRESH)
+        return;
+
+    o->checked = now;
+    if (!switch_believes_all(e, o))
+        switch_ask(s, e, o);
+}
+
+void switch_say_tick(struct vswitch *s, struct senv *e, unsigned n_envs, vi_time now)
+{
+    for (struct other *o = e->others; o < e->others + e->n_others; o++) {
+        repeat_if_due(s, e, o, n_envs, now);
+        if (o->number == 0 && o->asks < ASKS)
+            switch_ask(s, e, o); /* it may have sent its statement before we could accept it */
+        else
+            ask_if_in_doubt(s, e, o, now);
+    }
 }
 
 void switch_say_to_all(struct vswitch *s, struct senv *e, vi_time now)

@@ -527,34 +527,32 @@ static void drop_unconfirmed(struct vswitch *s, struct senv *e, vi_time now)
     e->n_others = n;
 }
 
+static void tick_env(struct vswitch *s, struct senv *e, unsigned n_envs, vi_time now)
+{
+    drop_unconfirmed(s, e, now);
+    switch_unstated_tick(s, e);
+    switch_chain_tick(s, now, e);
+    switch_pinned_tick(s, e);
+    switch_learned_tick(s, now, e);
+    switch_addresses_tick(s, now, e);
+    switch_say_tick(s, e, n_envs, now);
+}
+
 static void tick(struct vswitch *s, vi_time now)
 {
+    unsigned n_envs = 0;
+
     if (now >= s->soon) {
         switch_soon(s, now);
         if (now < s->next)
             return;
     }
     s->next = now + AGAIN;
-    for (unsigned i = 0; i < SWITCH_ENVS; i++) {
-        struct senv *e = s->envs[i];
-        if (e) {
-            drop_unconfirmed(s, e, now);
-            switch_unstated_tick(s, e);
-            switch_chain_tick(s, now, e);
-            switch_pinned_tick(s, e);
-            switch_learned_tick(s, now, e);
-            switch_addresses_tick(s, now, e);
-        }
-        for (unsigned k = 0; e && k < e->n_others; k++) {
-            struct other *o = &e->others[k];
-            if (now - o->last_sent >=
-                (o->acked < e->counter || now < e->insists_until ? AGAIN : REFRESH))
-                switch_say(s, e, o, now);
-            if (o->number == 0 && o->asks < ASKS)
-                /* it may have sent its statement before we could accept it */
-                switch_ask(s, e, o);
-        }
-    }
+    for (unsigned i = 0; i < SWITCH_ENVS; i++)
+        n_envs += s->envs[i] && s->envs[i]->n_others;
+    for (unsigned i = 0; i < SWITCH_ENVS; i++)
+        if (s->envs[i])
+            tick_env(s, s->envs[i], n_envs, now);
     for (unsigned i = 0; i < TRANSFERS; i++) {
         struct senv *e = s->tell[i].times ? switch_env(s, &s->tell[i].env) : NULL;
         if (!s->tell[i].times)
