@@ -176,6 +176,9 @@ void switch_say_to_all(struct vswitch *s, struct senv *e, vi_time now);
 void switch_tell_transfer(struct vswitch *s, const struct senv *e, const uint8_t *data, size_t len);
 /* Repeats statements that are due, and asks for those that we lack. n_envs: of this host. */
 void switch_say_tick(struct vswitch *s, struct senv *e, unsigned n_envs, vi_time now);
+/* The same when there is a new session with that host. */
+void switch_say_anew(struct vswitch *s, struct senv *e, struct other *o, unsigned n_envs,
+                     vi_time now);
 
 /* believe.c */
 /* Do we have that host's whole statement, and believe each address in it? */

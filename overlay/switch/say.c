@@ -81,6 +81,20 @@ void switch_say_tick(struct vswitch *s, struct senv *e, unsigned n_envs, vi_time
     }
 }
 
+/* Most new sessions only have new keys. A host that has restarted, or has taken this one for dead,
+ * asks for what it lacks. */
+void switch_say_anew(struct vswitch *s, struct senv *e, struct other *o, unsigned n_envs,
+                     vi_time now)
+{
+    const unsigned left = o->refreshes;
+
+    if (interval_of(e, o, n_envs, now) <= REFRESH)
+        switch_say(s, e, o, now);
+    o->refreshes = left;
+    if (!e->away && !switch_believes_all(e, o))
+        switch_ask(s, e, o);
+}
+
 void switch_say_to_all(struct vswitch *s, struct senv *e, vi_time now)
 {
     e->counter = ++s->counter;

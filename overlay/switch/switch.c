@@ -504,12 +504,24 @@ static void peer_gone(struct vswitch *s, const struct vi_id *peer, bool left)
         }
 }
 
+/* Counts the environments in which other hosts take part. */
+static unsigned count_shared(const struct vswitch *s)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < SWITCH_ENVS; i++)
+        n += s->envs[i] && s->envs[i]->n_others;
+    return n;
+}
+
 static void peer_up(struct vswitch *s, const struct vi_id *peer, vi_time now)
 {
+    const unsigned n_envs = count_shared(s);
+
     for (unsigned i = 0; i < SWITCH_ENVS; i++) {
         int at = s->envs[i] ? switch_other(s->envs[i], peer) : -1;
         if (at >= 0)
-            switch_say(s, s->envs[i], &s->envs[i]->others[at], now);
+            switch_say_anew(s, s->envs[i], &s->envs[i]->others[at], n_envs, now);
     }
 }
 
@@ -540,16 +552,14 @@ static void tick_env(struct vswitch *s, struct senv *e, unsigned n_envs, vi_time
 
 static void tick(struct vswitch *s, vi_time now)
 {
-    unsigned n_envs = 0;
-
     if (now >= s->soon) {
         switch_soon(s, now);
         if (now < s->next)
             return;
     }
     s->next = now + AGAIN;
-    for (unsigned i = 0; i < SWITCH_ENVS; i++)
-        n_envs += s->envs[i] && s->envs[i]->n_others;
+
+    const unsigned n_envs = count_shared(s);
     for (unsigned i = 0; i < SWITCH_ENVS; i++)
         if (s->envs[i])
             tick_env(s, s->envs[i], n_envs, now);

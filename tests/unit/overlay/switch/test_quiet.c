@@ -25,10 +25,12 @@ static void quiet_world(unsigned n)
     pass((REFRESHES + 1) * REFRESH);
 }
 
+/* The session gets new keys meanwhile, as it does every two minutes. */
 static unsigned packets_with(unsigned n)
 {
     quiet_world(n);
     h[0].sent = 0;
+    switch_step(h[0].s, now, &(struct switch_event){SWITCH_EV_PEER_UP, .peer = h[1].id});
     pass(MEASURED);
     return h[0].sent;
 }
@@ -50,6 +52,11 @@ static void a_forgotten_statement_is_asked_for(void **state)
     settle();
     assert_int_equal(where(1, mac1), -1);
     pass(REFRESH + 3 * AGAIN);
+    assert_int_equal(where(1, mac1), 0);
+
+    switch_step(h[1].s, now, &(struct switch_event){SWITCH_EV_PEER_GONE, .peer = h[0].id});
+    switch_step(h[1].s, now, &(struct switch_event){SWITCH_EV_PEER_UP, .peer = h[0].id});
+    settle();
     assert_int_equal(where(1, mac1), 0);
 }
 
