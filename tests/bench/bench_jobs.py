@@ -1,236 +1,135 @@
 #!/usr/bin/env python3
-"""bench_jobs.py: how long parallel jobs are delayed, by whole peers in the simulator and by batch queues.
+"""bench_jobs.py: how long parallel jobs are delayed, by whole peers in the simulator and by the best batch queue.
 
 TRACE=FILE       a log in the Standard Workload Format, perhaps gzip'd; without it the streams are made up
-STREAMS="0 2"    which streams all cases play (jobs_streams.py); by default each case has its own four
-BUSY_TRACE=FILE  the log for the case `busy`, which is left out without it
-BUSY="0 1"       its streams; by default 0 to 2
-SEED=7001        of the peers, and of made-up streams
+STREAMS="0 2"    which of its streams are played (jobs_streams.py); by default 12 to 17
+BUSY_TRACE=FILE  the log for the `busy` cases, which are left out without it
+BUSY="0 1"       its streams; by default 20 to 23
+SEED=9101        of the peers, and of made-up streams
 CASES="small"    only these
-SYSTEMS="violin" only these
-IMPATIENT=1      Violin has no `settle-time`, `cooldown`, `no-return` and `env-cooldown`, as the planner hasn't
+EXACT=1          the peers also play the times in which nothing changes, which takes ten times as long
 
 tests/bench/README.md has the method."""
 import concurrent.futures
-import json
 import os
 import subprocess
 import sys
 import tempfile
-from typing import Callable, NamedTuple
+from typing import NamedTuple
 
-import jobs_cases
 import jobs_streams
-from report import ROOT, Report
+from jobs_cases import ALL_CPUS, CASES, Case, experiment, nodes_of
+from jobs_options import SIM, read_trace, whole_numbers, words_of, working_days
+from jobs_streams import Job, Stream
+from report import Report
 
-SIM = os.environ.get("VIOLIN_SIM") or os.path.join(ROOT, "build", "violin-sim")
-SHARING = ["violin", "planner"]
-WITH_ESTIMATES = ["violin-turns", "queue-site", "queue-all", "queue-shortest"]
-SIM_NAMES = {"violin": "violin-modelled"}
-CASES = ["paper-1", "paper-2", *jobs_cases.SITES_OF_CASE, "large"]
-# Of `sooner_pct` without estimates.
-AIMS = {"paper-1": 33, "paper-2": 38, "small": 24, "whole": 27, "whole-others": 22, "slow-link": 19, "chatty": 20,
-        "speeds": 40, "large": 45}
-# Of the delay with turns, as a part of that of queue-shortest; and of their other figures beside it.
-DELAY_AIMS = {"small": 0.5, "whole": 0.5, "slow-link": 0.5, "busy": 0.5, "chatty": 0.75, "speeds": 0.75}
-TURNAROUND_ABOVE, LATER_PCT_MOST = 0.04, 3
-LATER = 1.1
-SPLIT_MOST_S = 10  # between two migrations of one move
-IMPATIENT = os.environ.get("IMPATIENT") == "1"
+VIOLIN, BEST = "violin-turns", "queue-best"
+QUEUES = [f"queue-{name}" for name in ("shortest", "area", "packed", "greedy", "suspend", "suspend-tiers",
+                                       "requeue", "requeue-tiers")]
+# The policy was tuned on none of these.
+STREAMS, BUSY_STREAMS, SEED = range(12, 18), range(20, 24), 9101
+IS_EXACT = os.environ.get("EXACT") == "1"
+BOUNDED_S = 60
+# Aims, as parts of the best queue's figures.
+BUSY_LOST_MOST, LOST_MOST, UTILISATION_LEAST = 0.5, 1, 0.95
+UNITS = {"slowdown": "×", "worst_slowdown": "×", "seconds_lost": "s", "utilisation": "of all CPU time"}
 DEFINITIONS = {
-    "sooner_pct": "by how much the sum of the jobs' times is less than in mode observe with each job at home; "
-                  "for the paper's scenarios the least of hosts with 1, 2, 4, 8 and 64 CPUs",
-    "later_pct": "the share of jobs that take over a tenth longer than that",
-    "slowdown": "the mean of each job's time from its order to its end, divided by its work; its delay is that less 1",
-    "worst_slowdown": "the highest of those",
-    "turnaround": "the sum of those times, divided by the sum of the work",
-    "unfit_migrations": "those that a destination has refused for its CPU or its Xen",
-    "split_s": "the longest time that a job was in two domains while none of its guests migrated",
-    "not_home": "jobs that end where they can't return from, and idle environments that end abroad",
-    "planner": "central; knows speeds and traffic (tests/sim/experiments/policy_planner.c)",
-    "queue": "central, with EASY backfill (tests/sim/experiments/policy_queue.c)"}
-UNITS = {"sooner_pct": "%", "later_pct": "%", "migrations": "guests", "slowdown": "×", "worst_slowdown": "×",
-         "turnaround": "×"}
-HARMS = {"unfit_migrations": "guests", "split_s": "s", "not_home": "jobs"}
-
-
-class Times(NamedTuple):
-    """A job's seconds: of work, or 0 if its line doesn't say; in mode observe; under the system."""
-    work: float
-    observed: float
-    taken: float
+    "seconds_lost": "the mean of each job's time from its order to its end, less its work",
+    "slowdown": f"1 plus the mean delay: what a job loses, divided by its work or by {BOUNDED_S} s if that is more",
+    "worst_slowdown": "the same for the job with the highest delay",
+    "utilisation": "the jobs' work, divided by what all CPUs could do from the first order to the last end",
+    BEST: "the queue with the least delay in that case (tests/sim/experiments/policy_queue.c)"}
 
 
 class Played(NamedTuple):
-    jobs: list[Times]
-    migrations: float
-    harms: dict[str, float]  # where sites differ
-
-    def figures(self) -> dict[str, float]:
-        taken = sum(job.taken for job in self.jobs)
-        found = {"sooner_pct": 100 * (1 - taken / sum(job.observed for job in self.jobs)),
-                 "later_pct": 100 * sum(job.taken > LATER * job.observed for job in self.jobs) / len(self.jobs),
-                 "migrations": self.migrations}
-        if all(job.work for job in self.jobs):
-            slowdowns = [job.taken / job.work for job in self.jobs]
-            found |= {"slowdown": sum(slowdowns) / len(slowdowns), "worst_slowdown": max(slowdowns),
-                      "turnaround": taken / sum(job.work for job in self.jobs)}
-        return found
+    jobs: list[Job]
+    taken: dict[str, list[float]]  # under each system, each job's seconds from its order to its end
 
 
-def play(lines: list[str], systems: list[str], seed: int) -> dict[str, Played]:
-    played = {system: SIM_NAMES.get(system, system) for system in systems}
-    with tempfile.TemporaryDirectory() as folder:
-        with open(f"{folder}/case.adapt", "w") as case:
-            case.write("\n".join(["name case", *(["impatient"] if IMPATIENT else []), *lines, ""]))
-        subprocess.run([SIM, "adapt", case.name, "--systems", ",".join(played.values()), "--seed", str(seed),
-                        "--json", f"{folder}/out.json"], check=True, stdout=subprocess.DEVNULL)
-        with open(f"{folder}/out.json") as out:
-            values = {(row["system"], row["metric"]): row["mean"] for row in json.load(out)["rows"]}
+def play(case: Case, stream: Stream, seed: int) -> Played:
+    with tempfile.NamedTemporaryFile("w", suffix=".adapt") as file:
+        file.write("\n".join([*experiment(case, stream, IS_EXACT), ""]))
+        file.flush()
+        said = subprocess.run([SIM, "adapt", file.name, "--times", "--systems", ",".join([VIOLIN, *QUEUES]),
+                               "--seed", str(seed)], check=True, stdout=subprocess.PIPE, text=True).stdout
 
-    words = [line.split() for line in lines]
-    work = {w[1]: float(w[3].removesuffix("s")) for w in words if w[0] == "stage" and w[2:3] == ["for"]}
-    jobs = [w[1] for w in words if w[0] == "environment" and "spins" in w]
-
-    def times(job: str, system: str) -> Times:
-        taken = values[system, f"{job}_execution_s"]
-        if not taken:
-            sys.exit(f"under {system}, the job {job} has never begun")
-        return Times(work.get(job, 0), values["static", f"{job}_execution_s"], taken)
-
-    def harms(system: str) -> dict[str, float]:
-        if (system, "unfit_migrations") not in values:
-            return {}
-        envs = [w[1] for w in words if w[0] == "environment"]
-        return {"unfit_migrations": values[system, "unfit_migrations"],
-                "split_s": max(values[system, f"{env}_split_s"] for env in envs),
-                "not_home": sum(values[system, f"{env}_{'stranded' if env in jobs else 'abroad'}"] for env in envs)}
-
-    return {name: Played([times(job, system) for job in jobs], values[system, "migrations"], harms(system))
-            for name, system in played.items()}
+    taken = {system: [float(t) for t in times] for system, *times in map(str.split, said.splitlines())}
+    for system, times in taken.items():
+        if min(times) < 0:
+            sys.exit(f"under {system}, the job J{times.index(min(times))} has never ended")
+    return Played([job for jobs in stream for job in jobs], taken)
 
 
-def words_of(name: str, known: list[str]) -> list[str]:
-    words = os.environ.get(name, "").replace(",", " ").split()
-    if not set(words) <= set(known):
-        sys.exit(f"{name} takes some of: {' '.join(known)}")
-    return words
+def figures_of(case: Case, parts: list[Played], system: str) -> dict[str, float]:
+    pairs = [pair for part in parts for pair in zip(part.jobs, part.taken[system])]
+    delays = [(taken - job.seconds) / max(job.seconds, BOUNDED_S) for job, taken in pairs]
+    work = sum(nodes_of(case, job.cpus) * case.vcpus * job.seconds for job, _ in pairs)
+    span = sum(max(job.start + taken for job, taken in zip(part.jobs, part.taken[system])) -
+               min(job.start for job in part.jobs) for part in parts)
+
+    return {"slowdown": 1 + sum(delays) / len(delays), "worst_slowdown": 1 + max(delays),
+            "seconds_lost": sum(taken - job.seconds for job, taken in pairs) / len(pairs),
+            "utilisation": work / (ALL_CPUS * span)}
 
 
-def whole_numbers(name: str, most: int) -> list[int]:
-    words = os.environ.get(name, "").replace(",", " ").split()
-    if not all(word.isdecimal() and int(word) <= most for word in words):
-        sys.exit(f"{name} takes numbers from 0 to {most}")
-    return [int(word) for word in words]
+def verdict(case: Case, own: dict[str, float], best: dict[str, float]) -> str:
+    delay = (own["slowdown"] - 1) / (best["slowdown"] - 1)
+    lost, used = (own[metric] / best[metric] for metric in ("seconds_lost", "utilisation"))
+    lost_most = BUSY_LOST_MOST if case.is_busy else LOST_MOST
+
+    def judged(what: str, value: float, aim: float, is_met: bool) -> str:
+        return f"{what} {value:.2f}" + (f" (aim {aim}: {'met' if is_met else 'missed'})" if case.aim else "")
+
+    return ", ".join([judged("delay", delay, case.aim, delay <= case.aim),
+                      judged("seconds lost", lost, lost_most, lost <= lost_most),
+                      judged("utilisation", used, UTILISATION_LEAST, used >= UTILISATION_LEAST)])
 
 
-def read_trace(name: str, read: Callable[[str], list[jobs_streams.Job]]) -> list[jobs_streams.Job] | None:
-    path = os.environ.get(name)
-    try:
-        return read(path) if path else None
-    except (OSError, EOFError, ValueError) as error:
-        sys.exit(f"{path}: {error}")
+def show(report: Report, name: str, parts: list[Played]) -> None:
+    figures = {system: figures_of(CASES[name], parts, system) for system in (VIOLIN, *QUEUES)}
+    best = min(QUEUES, key=lambda queue: figures[queue]["slowdown"])
+    figures[BEST] = figures[best]
+    report.notes["best_queues"][name] = best
+    for system, found in figures.items():
+        for metric, value in found.items():
+            report.add(name, system, metric, UNITS[metric], [value])
+
+    for system in VIOLIN, BEST:
+        cells = " ".join(f"{figures[system][metric]:{len(metric)}.{0 if unit == 's' else 3}f}"
+                         for metric, unit in UNITS.items())
+        print(f"{name:13} {system:13} {cells}   {best if system == BEST else ''}".rstrip())
+    print(f"{'':13} Violin ÷ that queue: {verdict(CASES[name], figures[VIOLIN], figures[BEST])}", flush=True)
 
 
-def busy_experiments() -> list[list[str]]:
-    log, sites = read_trace("BUSY_TRACE", jobs_streams.read_busy_log), jobs_cases.SITES_OF_CASE["busy"]
+def busy_streams(case: Case, log: list[Job] | None) -> list[Stream]:
     if log is None:
-        sys.exit("the case busy needs a log: give it as BUSY_TRACE=FILE")
+        sys.exit("the `busy` cases need a log: give it as BUSY_TRACE=FILE")
 
-    numbers = whole_numbers("BUSY", jobs_streams.BUSY_STREAMS - 1) or list(sites.streams)
+    numbers = whole_numbers("BUSY", jobs_streams.BUSY_STREAMS - 1) or BUSY_STREAMS
     try:
-        return [jobs_cases.of_stream(sites, jobs_streams.busy(log, n)) for n in numbers]
+        return [jobs_streams.busy(log, n, case.has_all_jobs) for n in numbers]
     except ValueError as error:
         sys.exit(f"{os.environ['BUSY_TRACE']}: {error}")
 
 
-def experiments(case: str, log: list[jobs_streams.Job] | None, seed: int) -> list[list[str]]:
-    if case == "large":
-        return [jobs_cases.large()]
-    if case == "busy":
-        return busy_experiments()
-    if case.startswith("paper"):
-        with open(os.path.join(ROOT, "tests", "sim", "experiments", f"s{case[-1]}.adapt")) as f:
-            scenario = f.read()
-        return [jobs_cases.of_paper(scenario, cpus) for cpus in jobs_cases.PAPER_CPUS]
-
-    sites = jobs_cases.SITES_OF_CASE[case]
-    numbers = whole_numbers("STREAMS", jobs_streams.STREAMS - 1) or list(sites.streams)
-    streams = [jobs_streams.made_up(seed, n) if log is None else jobs_streams.of_log(log, n) for n in numbers]
-    if not any(jobs for stream in streams for jobs in stream):
-        sys.exit(f"the log has no jobs on the days of the streams {numbers}")
-    peaks = [jobs_cases.peaks()] if case == "mixed" else []
-    return [jobs_cases.of_stream(sites, stream) for stream in streams if any(stream)] + peaks
-
-
-def systems_of(case: str, wanted: list[str]) -> list[str]:
-    """Only streams have estimates, and the planner would take hours for a busy one.
-
-    Only Violin knows that sites differ."""
-    systems = ["violin"] if case == "busy" else SHARING
-    systems = systems + (WITH_ESTIMATES if case in jobs_cases.SITES_OF_CASE else [])
-    systems = ["violin", "violin-turns"] if case == "mixed" else systems
-    return [system for system in systems if system in wanted or not wanted]
-
-
-def figures_of(case: str, parts: list[Played]) -> dict[str, float]:
-    found = Played([job for part in parts for job in part.jobs], sum(part.migrations for part in parts), {}).figures()
-    for harm in parts[0].harms:
-        found[harm] = (max if harm == "split_s" else sum)(part.harms[harm] for part in parts)
-    if case.startswith("paper"):
-        found["sooner_pct"] = min(part.figures()["sooner_pct"] for part in parts)
-    return found
-
-
-def verdict(case: str, system: str, figures: dict[str, dict[str, float]]) -> str:
-    own, queue = figures[system], figures.get("queue-shortest")
-    if case == "mixed":
-        is_met = own["unfit_migrations"] == own["not_home"] == 0 and own["split_s"] <= SPLIT_MOST_S
-        return f"{', '.join(f'{harm} {own[harm]:.3g}' for harm in HARMS)}: {'met' if is_met else 'missed'}"
-    if system == "violin" and case in AIMS:
-        return f"aim {AIMS[case]}: {'met' if own['sooner_pct'] >= AIMS[case] else 'missed'}"
-    if system != "violin-turns" or not queue or case not in DELAY_AIMS:
-        return ""
-
-    ratio = (own["slowdown"] - 1) / (queue["slowdown"] - 1)
-    holds = {"delay": ratio <= DELAY_AIMS[case], "worst_slowdown": own["worst_slowdown"] <= queue["worst_slowdown"],
-             "turnaround": own["turnaround"] <= queue["turnaround"] + TURNAROUND_ABOVE,
-             "later_pct": own["later_pct"] <= LATER_PCT_MOST}
-    missed = ", ".join(name for name, is_met in holds.items() if not is_met)
-    outcome = f"missed {missed}" if missed else "all met"
-    return f"delay ÷ queue-shortest's {ratio:.2f}, aim {DELAY_AIMS[case]}: {outcome}"
-
-
-def show(report: Report, case: str, figures: dict[str, dict[str, float]]) -> None:
-    for system, found in figures.items():
-        for metric, value in found.items():
-            report.add(case, system, metric, (UNITS | HARMS)[metric], [value])
-        digits = {"%": 1, "guests": 0, "×": 3}
-        cells = [(f"{found[metric]:.{digits[unit]}f}" if metric in found else "-").rjust(len(metric))
-                 for metric, unit in UNITS.items()]
-        print(f"{case:13} {system:14} {' '.join(cells)}   {verdict(case, system, figures)}".rstrip(), flush=True)
-
-
 def main() -> None:
-    trace, seed = os.environ.get("TRACE"), (whole_numbers("SEED", 1 << 62) or [7001])[0]
-    cases = words_of("CASES", CASES) or [case for case in CASES if case != "busy" or os.environ.get("BUSY_TRACE")]
-    wanted = words_of("SYSTEMS", SHARING + WITH_ESTIMATES)
-    log = read_trace("TRACE", jobs_streams.read_log)
-    planned = {case: experiments(case, log, seed) for case in cases if systems_of(case, wanted)}
+    seed = (whole_numbers("SEED", 1 << 62) or [SEED])[0]
+    log, busy_log = read_trace("TRACE", jobs_streams.read_log), read_trace("BUSY_TRACE", jobs_streams.read_busy_log)
+    names = words_of("CASES", list(CASES)) or [name for name, case in CASES.items() if busy_log or not case.is_busy]
+    streams = {name: busy_streams(CASES[name], busy_log) if CASES[name].is_busy else working_days(log, STREAMS, seed)
+               for name in names}
 
     report = Report("jobs")
-    report.notes = {"trace": os.path.basename(trace or ""), "made_up": not trace, "seed": seed,
-                    "busy_trace": os.path.basename(os.environ.get("BUSY_TRACE", "")),
-                    "busy": os.environ.get("BUSY", ""),
-                    "streams": os.environ.get("STREAMS", ""), "impatient": IMPATIENT, "definitions": DEFINITIONS}
-    print(f"jobs: {trace or 'made up; the aims are for a real log'}")
-    print(f"{'case':13} {'system':14} {' '.join(UNITS)}")
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        runs = {case: [pool.submit(play, lines, systems_of(case, wanted), seed) for lines in planned[case]]
-                for case in planned}
-        for case, parts in runs.items():
-            show(report, case, {system: figures_of(case, [part.result()[system] for part in parts])
-                                for system in systems_of(case, wanted)})
+    report.notes = {name.lower(): os.path.basename(os.environ.get(name, ""))
+                    for name in ("TRACE", "STREAMS", "BUSY_TRACE", "BUSY")}
+    report.notes |= {"made_up": log is None, "seed": seed, "exact": IS_EXACT, "definitions": DEFINITIONS,
+                     "best_queues": {}}
+    print(f"jobs: {os.environ.get('TRACE') or 'made up; the aims are for a real log'}")
+    print(f"{'case':13} {'system':13} {' '.join(UNITS)}")
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        runs = {name: [pool.submit(play, CASES[name], stream, seed) for stream in streams[name]] for name in names}
+        for name, parts in runs.items():
+            show(report, name, [part.result() for part in parts])
     report.write(show=False)
 
 

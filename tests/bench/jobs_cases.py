@@ -2,92 +2,58 @@
 import random
 from typing import NamedTuple
 
-from jobs_streams import SITES, Stream
+from jobs_streams import SITES, SITE_CPUS, Stream, estimate
 
-# dom0 uses a little CPU, so that a job which wants all CPUs never quite fits.
-COMMON = ["dom0 2%", "place"]
-TALK = "syncs 10 exchange 1MB/s"
-PAPER_CPUS = (1, 2, 4, 8, 64)
-# The first site has the oldest CPUs, and lends little.
-# The last one has a newer Xen, from which no guest migrates to the others.
-MIXED = "features 0 lends 8", "features 1 lends 12", "features 1 xen 1"
+HOSTS, HOST_CPUS, HOST_GIB, DOM0_GIB = 4, 64, 256, 4
+SCALE = HOSTS * HOST_CPUS // SITE_CPUS  # CPUs for each of a stream's
+ALL_CPUS = SITES * HOSTS * HOST_CPUS
 
-
-class Sites(NamedTuple):
-    """Three sites of four hosts with 8 CPUs, and how their jobs behave."""
-    streams: tuple[int, ...] = (0, 2, 3, 5)
-    vcpus: int = 2
-    wan: str = "10Gb/s"
-    talk: str = TALK
-    hosts: tuple[str, ...] = ("",) * SITES
+# What only Violin pays. tests/bench/README.md says where each figure is from.
+START_S, STOP_S = 3, 3
+DISK_GIB = 2
+IDLE_MIB, IDLE_PART = 256, 1 / 64  # of its memory, that a saved node has in use
+COSTS = [f"dom0 2% copying 100% memory {DOM0_GIB}GB", "storage 2GB/s", f"guests start {START_S}s stop {STOP_S}s"]
 
 
-SITES_OF_CASE = {
-    "small": Sites(),
-    "whole": Sites(vcpus=8),
-    "whole-others": Sites(vcpus=8, streams=(1, 4, 6, 7)),
-    "slow-link": Sites(wan="1Gb/s"),
-    "chatty": Sites(talk="syncs 500 exchange 20MB/s"),
-    "speeds": Sites(hosts=("slow 1 60%",) * SITES),
-    "mixed": Sites(hosts=MIXED),
-    "busy": Sites(streams=(0, 1, 2)),
+class Case(NamedTuple):
+    is_busy: bool = False
+    has_all_jobs: bool = False
+    vcpus: int = 16  # of a node
+    memory_pct: int = 0  # of what goes with a job's CPUs; 0 draws 10 to 90 for each job
+    talk: str = "syncs 10 exchange 1MB/s"
+    has_equal_turns: bool = True
+    aim: float = 0  # of the delay, as a part of the best queue's
+
+
+CASES = {
+    "busy": Case(is_busy=True, aim=0.5),
+    "busy-full": Case(is_busy=True, memory_pct=90, aim=0.7),
+    "small": Case(aim=0.9),
+    "whole": Case(vcpus=HOST_CPUS, aim=1.1),
+    "busy-all": Case(is_busy=True, has_all_jobs=True, aim=1.0),
+    "chatty": Case(talk="syncs 500 exchange 20MB/s"),
+    "small-full": Case(memory_pct=90),
+    "busy-unequal": Case(is_busy=True, has_equal_turns=False),
 }
 
 
-def estimate(number: int, seconds: int) -> int:
-    """What the user of a stream's job asks for: 1 to 4 times the need, but one in ten asks for too little."""
-    rng = random.Random(number)
-    times = rng.uniform(1, 4)
-    return round(seconds * (rng.uniform(0.25, 1) if rng.random() < 0.1 else times))
+def nodes_of(case: Case, cpus: int) -> int:
+    return max(1, cpus * SCALE // case.vcpus)
 
 
-def of_stream(sites: Sites, stream: Stream) -> list[str]:
-    lines = ["run 240h", "link 10Gb/s", f"wan {sites.wan} 10ms", "equal-turns", *COMMON]
-    lines += [f"domain D{site} hosts 4 cpus 8 memory 128GB {sites.hosts[site]}" for site in range(SITES)]
-    for site, jobs in enumerate(stream):
-        for n, job in enumerate(jobs):
-            guests = max(1, job.cpus // sites.vcpus)
-            run_time = estimate(sum(map(len, stream[:site])) + n, job.seconds)
-            lines += [f"environment J{site}.{n} in D{site} guests {guests} vcpus {sites.vcpus} start {job.start}s "
-                      f"run-time {run_time}s "
-                      f"memory {2 * sites.vcpus}GB used {sites.vcpus}GB dirty 50MB/s spins {sites.talk} anywhere",
-                      f"stage J{site}.{n} for {job.seconds}s"]
-    return lines
+def experiment(case: Case, stream: Stream, is_exact: bool) -> list[str]:
+    """Each job is a start of saved nodes, which fill its site's hosts from one of them on."""
+    lines = ["name case", "run 999h", "link 10Gb/s", "wan 10Gb/s 10ms", "place", *COSTS]
+    lines += ["equal-turns"] * case.has_equal_turns + ["quick"] * (not is_exact)
+    lines += [f"domain D{site} hosts {HOSTS} cpus {HOST_CPUS} memory {HOST_GIB - DOM0_GIB}GB" for site in range(SITES)]
 
-
-def of_paper(scenario: str, cpus: int) -> list[str]:
-    """The text of tests/sim/experiments/sN.adapt, for hosts and guests of so many CPUs."""
-    lines = list(COMMON)
-    for line in scenario.splitlines():
-        kind = line.split()[0]
-        if kind == "domain":
-            lines.append(f"{line} cpus {cpus}")
-        elif kind == "environment":
-            lines.append(line.replace(" size ", f" vcpus {cpus} spins {TALK} size "))
-        elif kind in ("link", "stage", "run"):
-            lines.append(line)
-    return lines
-
-
-def peaks() -> list[str]:
-    """Each of the mixed sites in turn has twice its work for a while.
-
-    Then its guests idle, and should be at home in the end."""
-    lines = ["run 240h", "link 10Gb/s", *COMMON]
-    lines += [f"domain D{site} hosts 2 cpus 8 memory 128GB {MIXED[site]}" for site in range(SITES)]
-    for site in range(SITES):
-        for n in range(4):
-            name = f"P{site}.{n}"
-            lines += [f"environment {name} in D{site} guests 4 vcpus 2 start {20 + 3000 * site}s memory 4GB used 2GB",
-                      f"stage {name} for 1200s", f"stage {name} demand 2% for 3600s"]
-    return lines
-
-
-def large() -> list[str]:
-    """Two jobs of 32 guests must share 8 hosts. The 8 others become free when both have started."""
-    lines = ["run 6000s", "link 10Gb/s", *COMMON, "domain D hosts 16 cpus 8 memory 128GB",
-             "environment before in D guests 8 vcpus 64 memory 1GB used 500MB", "stage before for 4s"]
-    for name, start in ("J1", 15), ("J2", 25):
-        lines += [f"environment {name} in D guests 32 vcpus 2 memory 4GB used 2GB start {start}s spins {TALK}",
-                  f"stage {name} for 1200s"]
+    for n, (site, job) in enumerate((site, job) for site, jobs in enumerate(stream) for job in jobs):
+        pct = case.memory_pct or random.Random(-n - 1).randrange(10, 91)
+        mib = 1024 * HOST_GIB * case.vcpus * pct // (100 * HOST_CPUS)
+        asked = job.asked if case.has_all_jobs else estimate(n, job.seconds)
+        lines += [f"environment J{n} in D{site} guests {nodes_of(case, job.cpus)} vcpus {case.vcpus} "
+                  f"start {job.start}s run-time {asked}s memory {mib}MB maximum {mib}MB used {mib * 3 / 4}MB "
+                  f"data {DISK_GIB}GB saved {IDLE_MIB + IDLE_PART * mib:.0f}MB on {n % HOSTS + 1} "
+                  f"dirty 50MB/s spins {case.talk} anywhere",
+                  f"stage J{n} for {job.seconds}s"]
     return lines

@@ -15,7 +15,7 @@ DENSER = 4
 SHORTEST, LONGEST = 120, 2 * HOUR
 # The sizes are those of a machine of 128 processors, of which a site has a quarter.
 FEWEST, MOST, PROCESSORS_OF_CPU = 8, 128, 4
-# The case `busy`: each site gets so many consecutive jobs, so dense that they want that part of its CPUs.
+# The `busy` cases: each site gets so many consecutive jobs, so dense that they want that part of its CPUs.
 BUSY_JOBS, BUSY_FIRST, BUSY_STREAMS, BUSY_LOAD, BUSY_LONGEST = 150, 1000, 24, 0.7, 4 * HOUR
 SITE_CPUS, BUSY_CPUS_OF_PROCESSOR = 32, 0.32
 LOG_MOST = 256 << 20  # bytes, unpacked
@@ -25,6 +25,7 @@ class Job(NamedTuple):
     start: int
     seconds: int
     cpus: int
+    asked: int = 0  # its user's estimate, if the log has one
 
 
 Stream = list[list[Job]]
@@ -46,9 +47,10 @@ def read_rows(path: str) -> list[Job]:
             continue
         try:
             start, seconds, processors = (int(float(fields[i])) for i in (1, 3, 4))
+            asked = int(float(fields[8])) if len(fields) > 8 else 0
         except (IndexError, ValueError, OverflowError):
             raise ValueError(f"line {number} isn't a job of the Standard Workload Format") from None
-        jobs.append(Job(start, seconds, processors))
+        jobs.append(Job(start, seconds, processors, asked))
     return jobs
 
 
@@ -60,20 +62,32 @@ def read_log(path: str) -> list[Job]:
 
 
 def read_busy_log(path: str) -> list[Job]:
-    """The jobs of a machine of 100 processors, in guests of 2 vCPUs."""
-    return [job._replace(cpus=min(SITE_CPUS, 2 * max(1, round(job.cpus * BUSY_CPUS_OF_PROCESSOR / 2))))
-            for job in read_rows(path) if SHORTEST <= job.seconds <= BUSY_LONGEST]
+    """The jobs of a machine of 100 processors, in guests of 2 vCPUs. One without an estimate asks for its need."""
+    return [job._replace(cpus=min(SITE_CPUS, 2 * max(1, round(job.cpus * BUSY_CPUS_OF_PROCESSOR / 2))),
+                         asked=job.asked if job.asked > 0 else job.seconds)
+            for job in read_rows(path) if job.seconds > 0]
 
 
-def busy(jobs: list[Job], number: int) -> Stream:
-    """Raises ValueError if the log is too short."""
-    sites = [jobs[BUSY_FIRST + BUSY_JOBS * (number + BUSY_STREAMS * site):][:BUSY_JOBS] for site in range(SITES)]
-    if any(len(site) < BUSY_JOBS or site[-1].start <= site[0].start for site in sites):
+def busy(jobs: list[Job], number: int, has_all: bool) -> Stream:
+    """`has_all` keeps the shortest and longest jobs of the same parts of the log.
+
+    Raises ValueError if the log is too short."""
+    usual = [n for n, job in enumerate(jobs) if SHORTEST <= job.seconds <= BUSY_LONGEST]
+    parts = [usual[BUSY_FIRST + BUSY_JOBS * (number + BUSY_STREAMS * site):][:BUSY_JOBS] for site in range(SITES)]
+    if any(len(part) < BUSY_JOBS or jobs[part[-1]].start <= jobs[part[0]].start for part in parts):
         raise ValueError(f"it has too few jobs for the busy stream {number}")
 
+    sites = [jobs[part[0]:part[-1] + 1] if has_all else [jobs[n] for n in part] for part in parts]
     span = sum(job.cpus * job.seconds for site in sites for job in site) / SITE_CPUS / BUSY_LOAD / SITES
     return [[job._replace(start=max(0, round((job.start - site[0].start) * span / (site[-1].start - site[0].start))))
              for job in site] for site in sites]
+
+
+def estimate(number: int, seconds: int) -> int:
+    """What the user of a stream's job asks for: 1 to 4 times the need, but one in ten asks for too little."""
+    rng = random.Random(number)
+    times = rng.uniform(1, 4)
+    return round(seconds * (rng.uniform(0.25, 1) if rng.random() < 0.1 else times))
 
 
 def of_log(jobs: list[Job], number: int) -> Stream:

@@ -15,12 +15,12 @@ struct options {
     const char *file[FILES], *json;
     unsigned files, seeds;
     uint64_t first;
-    bool events, play[PW_SYSTEMS];
+    bool events, only_times, play[PW_SYSTEMS];
 };
 
 static bool read_systems(struct options *o, const char *list)
 {
-    char names[200], *save = NULL;
+    char names[400], *save = NULL;
     unsigned found = 0;
 
     memset(o->play, 0, sizeof o->play);
@@ -35,7 +35,7 @@ static bool read_systems(struct options *o, const char *list)
         o->play[sys] = true;
         found++;
     }
-    o->play[PW_STATIC] = true; /* all others are held against it */
+    o->play[PW_STATIC] |= !o->only_times; /* all others are held against it */
     return found;
 }
 
@@ -45,6 +45,7 @@ static bool read_options(int argc, char **argv, struct options *o)
     bool aloud = false;
     const struct command_option options[] = {
         {"--events", .flag = &o->events},
+        {"--times", .flag = &o->only_times},
         {"--aloud", .flag = &aloud},
         {"--json", .text = &o->json, .shown = "OUT"},
         {"--systems", .text = &systems, .shown = "reference,violin-modelled,violin-turns,…"},
@@ -61,7 +62,15 @@ static bool read_options(int argc, char **argv, struct options *o)
     return false;
 }
 
-static bool read_case(const char *path, struct pr_case *c)
+static bool plays_queue(const struct options *o)
+{
+    for (unsigned sys = PW_QUEUE_SHORTEST; sys < PW_SYSTEMS; sys++)
+        if (o->play[sys])
+            return true;
+    return false;
+}
+
+static bool read_case(const struct options *o, const char *path, struct pr_case *c)
 {
     size_t len;
     char *text = command_read(path, PW_FILE_MAX, &len);
@@ -71,7 +80,21 @@ static bool read_case(const char *path, struct pr_case *c)
     if (text && !ok)
         fprintf(stderr, "%s:%u: %s\n", path, err.line, err.text);
     free(text);
+    if (ok && plays_queue(o) && c->s.n_hosts > PW_QUEUE_HOSTS) {
+        fprintf(stderr, "%s: a queue has %d hosts at most\n", path, PW_QUEUE_HOSTS);
+        return false;
+    }
     return ok;
+}
+
+/* Prints the system, and each environment's seconds from its start to its end, or -1 without one.
+ */
+static void print_times(const struct pw_run *r)
+{
+    printf("%s", pw_system_names[r->system]);
+    for (unsigned e = 0; e < r->w->s->n_envs; e++)
+        printf(" %.3f", r->w->env[e].state == PW_ENDED ? pw_execution_s(r->w, e) : -1);
+    printf("\n");
 }
 
 static void play(const struct options *o, struct pr_case *c)
@@ -84,6 +107,8 @@ static void play(const struct options *o, struct pr_case *c)
         for (unsigned k = 0; o->play[sys] && k < seeds; k++) {
             c->run[sys][k] = policy_run(&c->s, (enum pw_system)sys, o->first + k);
             c->n[sys]++;
+            if (o->only_times)
+                print_times(c->run[sys][k]);
             if (o->events && sys != PW_STATIC) {
                 printf("%s, %s, seed %llu\n", c->s.name, pw_system_names[sys],
                        (unsigned long long)(o->first + k));
@@ -114,9 +139,10 @@ int command_adapt(int argc, char **argv)
     if (!ok)
         return 2;
     cases = zeroed(o.files, sizeof *cases);
-    for (unsigned k = 0; k < o.files && (ok = read_case(o.file[k], &cases[k])); k++)
+    for (unsigned k = 0; k < o.files && (ok = read_case(&o, o.file[k], &cases[k])); k++)
         play(&o, &cases[k]);
-    ok = ok && !pr_text(cases, o.files, stdout) && (!o.json || write_json(o.json, cases, o.files));
+    if (ok && !o.only_times)
+        ok = !pr_text(cases, o.files, stdout) && (!o.json || write_json(o.json, cases, o.files));
     for (unsigned k = 0; k < o.files; k++) {
         for (unsigned sys = 0; sys < PW_SYSTEMS; sys++)
             for (unsigned i = 0; i < cases[k].n[sys]; i++)

@@ -11,7 +11,7 @@
 /* A guest that crowds another host must get this many times as much there. Less may be noise. */
 #define WORTHWHILE 1.1
 /* With this many times as much it also goes to a host that is full. Evening out less than that made
- * jobs end later in `make bench-jobs`. */
+ * jobs end later in `make bench-sharing`. */
 #define UNEVEN 1.4
 
 static double served_here(const struct policy *p, const struct guest_state *g)

@@ -23,6 +23,8 @@ static double most_of(const struct pw_world *w, unsigned guest)
 {
     double cap = w->guest[guest].cap;
 
+    if (w->guest[guest].memory != PW_RESIDENT)
+        return 0;
     return cap > 0 ? fmin(cap, pw_guest_demand(w, guest)) : pw_guest_demand(w, guest);
 }
 

@@ -7,17 +7,21 @@
 
 #include "policy/policy.h"
 #include "tests/sim/balance/policy_cpu.h"
+#include "tests/sim/balance/policy_storage.h"
 #include "tests/sim/balance/policy_talk.h"
 #include "tests/sim/engine/tools.h"
 #include "xen/hypervisor.h"
 
 #define LAST_ROUND_KB  200.0           /* so little left: the last round (libxl: 50 pages) */
 #define PAUSE_OVERHEAD (100 * VI_MSEC) /* suspending, handing over the rest of the state */
+#define SENDING_TAKES  VI_SEC /* beside a saved guest's bytes: to find room, and to hand it over */
 #define RETRY_CREATE   (5 * VI_SEC)
 
 const char *const pw_note_names[] = {
-    "created", "refused", "next stage",      "finished",     "out of memory",
-    "leaves",  "arrives", "stays after all", "memory grows", "memory shrinks"};
+    "created",        "refused",        "next stage",        "finished",
+    "out of memory",  "leaves",         "arrives",           "stays after all",
+    "memory grows",   "memory shrinks", "is copied",         "stops",
+    "is being saved", "is saved",       "is being restored", "is restored"};
 
 static void note(struct pw_world *w, enum pw_note_kind kind, unsigned env, unsigned guest,
                  unsigned from, unsigned to, uint64_t kb)
@@ -44,6 +48,13 @@ static void begin_stay(struct pw_world *w, unsigned guest)
 
 /* ---- making ---- */
 
+static unsigned first_host_of(const struct pw_scenario *s, const struct pw_env *e, unsigned index)
+{
+    const struct pw_domain *d = &s->domain[e->domain];
+
+    return d->first + (e->saved_on + index * e->vcpus / d->cpus) % d->hosts;
+}
+
 struct pw_world *pw_new_empty(const struct pw_scenario *s, bool is_static)
 {
     struct pw_world *w = zeroed(1, sizeof *w);
@@ -66,8 +77,12 @@ struct pw_world *pw_new_empty(const struct pw_scenario *s, bool is_static)
         w->env[e].used_kb = s->env[e].n_uses ? s->env[e].use[0].kb : 0;
         w->env[e].next_use = 1;
         for (unsigned k = 0; k < s->env[e].guests; k++)
-            w->guest[w->n_guests++] =
-                (struct pw_guest){.env = e, .index = k, .host = PW_NOWHERE, .weight = 256};
+            w->guest[w->n_guests++] = (struct pw_guest){
+                .env = e,
+                .index = k,
+                .host = PW_NOWHERE,
+                .weight = 256,
+                .lies_on = s->env[e].saved_kb ? first_host_of(s, &s->env[e], k) : PW_NOWHERE};
     }
     return w;
 }
@@ -96,7 +111,7 @@ void pw_free(struct pw_world *w)
     free(w);
 }
 
-static void touch(struct pw_world *w, unsigned host)
+void pw_touch(struct pw_world *w, unsigned host)
 {
     if (host != PW_NOWHERE)
         w->host[host].dirty = true;
@@ -110,7 +125,7 @@ static void put(struct pw_world *w, unsigned guest, unsigned host)
     *APPEND(h->guest, h->n) = guest;
     w->guest[guest].host = host;
     w->guest[guest].domid++;
-    touch(w, host);
+    pw_touch(w, host);
     begin_stay(w, guest);
 }
 
@@ -122,7 +137,7 @@ static void take_away(struct pw_world *w, unsigned guest)
     for (unsigned k = 0; k < h->n; k++)
         if (h->guest[k] == guest)
             REMOVE(h->guest, h->n, &h->guest[k]);
-    touch(w, g->host);
+    pw_touch(w, g->host);
     end_stay(w, guest);
     g->host = PW_NOWHERE;
 }
@@ -141,7 +156,9 @@ double pw_guest_demand(const struct pw_world *w, unsigned guest)
 {
     const struct pw_env_state *e = &w->env[w->guest[guest].env];
 
-    return e->state == PW_RUNS ? w->s->env[w->guest[guest].env].stage[e->stage].demand : 0;
+    return e->state == PW_RUNS && !e->stops_at
+               ? w->s->env[w->guest[guest].env].stage[e->stage].demand
+               : 0;
 }
 
 double pw_demand(const struct pw_world *w, unsigned host)
@@ -158,7 +175,8 @@ uint64_t pw_free_kb(const struct pw_world *w, unsigned host)
     uint64_t taken = w->host[host].reserved_kb, all = w->s->domain[w->host[host].domain].kb;
 
     for (unsigned k = 0; k < w->host[host].n; k++)
-        taken += w->guest[w->host[host].guest[k]].kb;
+        if (w->guest[w->host[host].guest[k]].memory != PW_ON_STORAGE)
+            taken += w->guest[w->host[host].guest[k]].kb;
     return all > taken ? all - taken : 0;
 }
 
@@ -169,9 +187,27 @@ double pw_speed(const struct pw_world *w, unsigned host)
     return host + d->slow >= d->first + d->hosts ? d->slow_speed : 1;
 }
 
+static unsigned source_of(const struct pw_guest *g)
+{
+    return g->host == PW_NOWHERE ? g->lies_on : g->host;
+}
+
+static bool is_copying(const struct pw_world *w, unsigned host)
+{
+    for (const unsigned *k = w->moving; k < w->moving + w->n_moving; k++)
+        if (source_of(&w->guest[*k]) == host || w->guest[*k].to == host)
+            return true;
+    for (unsigned k = 0; k < w->host[host].n; k++)
+        if (w->guest[w->host[host].guest[k]].stored_at)
+            return true;
+    return false;
+}
+
 double pw_capacity(const struct pw_world *w, unsigned host)
 {
-    return w->s->domain[w->host[host].domain].cpus - w->s->dom0_cpus;
+    double copying = w->s->copying_cpus > 0 && is_copying(w, host) ? w->s->copying_cpus : 0;
+
+    return fmax(0, w->s->domain[w->host[host].domain].cpus - w->s->dom0_cpus - copying);
 }
 
 double pw_link_kbps(const struct pw_world *w, unsigned from, unsigned to)
@@ -210,6 +246,16 @@ void pw_settle_host(struct pw_world *w, unsigned host)
         pw_settle_env(w, w->guest[w->host[host].guest[k]].env);
 }
 
+void pw_skip(struct pw_world *w, vi_time by)
+{
+    for (unsigned env = 0; env < w->s->n_envs; env++)
+        if (w->env[env].state == PW_RUNS) {
+            w->env[env].done += w->env[env].rate * in_seconds(by);
+            w->env[env].settled += by;
+        }
+    w->now += by;
+}
+
 static void stage_end(struct pw_world *w, unsigned env)
 {
     struct pw_env_state *e = &w->env[env];
@@ -231,15 +277,16 @@ void pw_rates_changed(struct pw_world *w, unsigned env, double rate)
 
 static unsigned sharing(const struct pw_world *w, const struct pw_guest *of)
 {
-    unsigned out = 0, in = 0, between = 0, from = w->host[of->host].domain,
+    unsigned out = 0, in = 0, between = 0, from = w->host[source_of(of)].domain,
              to = w->host[of->to].domain;
 
     for (unsigned k = 0; k < w->n_moving; k++) {
         const struct pw_guest *g = &w->guest[w->moving[k]];
 
-        out += g->host == of->host;
+        out += source_of(g) == source_of(of);
         in += g->to == of->to;
-        between += from != to && w->host[g->host].domain == from && w->host[g->to].domain == to;
+        between +=
+            from != to && w->host[source_of(g)].domain == from && w->host[g->to].domain == to;
     }
     out = out > in ? out : in;
     return out > between ? out : between;
@@ -286,11 +333,21 @@ static void stream_rates(struct pw_world *w)
 
         if (g->stall)
             continue;
-        g->rate_kbps = pw_link_kbps(w, g->host, g->to) / sharing(w, g);
+        g->rate_kbps = pw_link_kbps(w, source_of(g), g->to) / sharing(w, g);
         g->until = w->now + (vi_time)ceil(g->left_kb / g->rate_kbps * 1e6) +
                    (g->stalled ? g->pause_left : 0);
     }
     w->next_stale = true;
+}
+
+/* A stream begins or ends, for which dom0 needs a CPU on both hosts. */
+static void touch_ends(struct pw_world *w, const struct pw_guest *g)
+{
+    if (w->s->copying_cpus <= 0)
+        return;
+
+    pw_touch(w, source_of(g));
+    pw_touch(w, g->to);
 }
 
 static void unlist(struct pw_world *w, unsigned guest)
@@ -298,6 +355,7 @@ static void unlist(struct pw_world *w, unsigned guest)
     for (unsigned k = 0; k < w->n_moving; k++)
         if (w->moving[k] == guest)
             w->moving[k] = w->moving[--w->n_moving];
+    touch_ends(w, &w->guest[guest]);
     stream_rates(w);
 }
 
@@ -324,7 +382,25 @@ void pw_stream(struct pw_world *w, unsigned guest, unsigned to, vi_time stall, d
         w->sent_kb += (double)g->kb;
         begin_stay(w, guest);
     }
-    touch(w, g->host);
+    pw_touch(w, g->host);
+    touch_ends(w, g);
+    stream_rates(w);
+}
+
+void pw_send_saved(struct pw_world *w, unsigned guest, unsigned to)
+{
+    struct pw_guest *g = &w->guest[guest];
+    const struct pw_env *e = &w->s->env[g->env];
+    if (g->streaming || g->lies_on == to)
+        return;
+
+    *APPEND(w->moving, w->n_moving) = guest;
+    g->streaming = g->stalled = true;
+    g->to = to;
+    g->began = w->now;
+    g->left_kb = (double)(e->saved_kb + e->disk_kb);
+    g->pause_left = SENDING_TAKES;
+    touch_ends(w, g);
     stream_rates(w);
 }
 
@@ -334,6 +410,13 @@ static void round_over(struct pw_world *w, unsigned guest)
 {
     struct pw_guest *g = &w->guest[guest];
 
+    if (g->host == PW_NOWHERE) {
+        note(w, PW_COPIED, g->env, guest, g->lies_on, g->to, 0);
+        g->streaming = g->stalled = false;
+        unlist(w, guest);
+        g->lies_on = g->to;
+        return;
+    }
     if (g->stalled) {
         g->streaming = false;
         g->streamed = true;
@@ -347,7 +430,7 @@ static void round_over(struct pw_world *w, unsigned guest)
         g->stalled = true;
         g->pause_left = PAUSE_OVERHEAD;
         g->hold = 0;
-        touch(w, g->host);
+        pw_touch(w, g->host);
         begin_stay(w, guest);
     }
     stream_rates(w);
@@ -360,7 +443,7 @@ static void stop_moving(struct pw_world *w, unsigned guest)
     g->streaming = g->streamed = g->stalled = false;
     g->hold = 0;
     unlist(w, guest);
-    touch(w, g->host);
+    pw_touch(w, g->host);
 }
 
 void pw_activate(struct pw_world *w, unsigned guest)
@@ -408,7 +491,7 @@ static void check_memory(struct pw_world *w, unsigned env)
         e->used_kb = g->kb / 2;
         note(w, PW_OUT_OF_MEMORY, env, e->first + k, g->host, PW_NOWHERE, g->kb);
         for (unsigned i = 0; i < w->s->env[env].guests; i++)
-            touch(w, w->guest[e->first + i].host);
+            pw_touch(w, w->guest[e->first + i].host);
     }
 }
 
@@ -417,7 +500,6 @@ static void finish(struct pw_world *w, unsigned env)
     struct pw_env_state *e = &w->env[env];
 
     e->state = PW_ENDED;
-    e->ended = w->now;
     for (unsigned k = 0; k < w->s->env[env].guests; k++) {
         struct pw_guest *g = &w->guest[e->first + k];
 
@@ -429,6 +511,23 @@ static void finish(struct pw_world *w, unsigned env)
     note(w, PW_FINISHED, env, PW_NOWHERE, PW_NOWHERE, PW_NOWHERE, 0);
 }
 
+static void end_work(struct pw_world *w, unsigned env)
+{
+    struct pw_env_state *e = &w->env[env];
+
+    e->ended = w->now;
+    if (!w->s->stop_takes) {
+        finish(w, env);
+        return;
+    }
+
+    e->stops_at = w->now + w->s->stop_takes;
+    e->stage_ends = VI_NEVER;
+    note(w, PW_STOPS, env, PW_NOWHERE, PW_NOWHERE, PW_NOWHERE, 0);
+    for (unsigned k = 0; k < w->s->env[env].guests; k++)
+        pw_touch(w, w->guest[e->first + k].host);
+}
+
 static void stage_over(struct pw_world *w, unsigned env)
 {
     struct pw_env_state *e = &w->env[env];
@@ -436,24 +535,27 @@ static void stage_over(struct pw_world *w, unsigned env)
     pw_settle_env(w, env);
     if (++e->stage >= w->s->env[env].n_stages) {
         e->stage--;
-        finish(w, env);
+        end_work(w, env);
         return;
     }
     e->done = 0;
     stage_end(w, env);
     note(w, PW_STAGE, env, PW_NOWHERE, PW_NOWHERE, PW_NOWHERE, 0);
     for (unsigned k = 0; k < w->s->env[env].guests; k++)
-        touch(w, w->guest[e->first + k].host);
+        pw_touch(w, w->guest[e->first + k].host);
 }
 
 static vi_time due(const struct pw_world *w, unsigned env)
 {
     const struct pw_env *d = &w->s->env[env];
     const struct pw_env_state *e = &w->env[env];
-    vi_time t = e->stage_ends;
+    vi_time t = e->stops_at ? e->stops_at : e->stage_ends;
+    vi_time retry = w->s->is_quick && d->run_time ? VI_MIN : RETRY_CREATE;
 
+    if (e->state == PW_WAITS && d->start > w->now)
+        return d->start;
     if (e->state == PW_WAITS)
-        return d->start > w->now ? d->start : (w->now / RETRY_CREATE + 1) * RETRY_CREATE;
+        return (w->now / retry + 1) * retry;
     if (e->state != PW_RUNS)
         return VI_NEVER;
     return e->next_use < d->n_uses && d->use[e->next_use].at < t ? d->use[e->next_use].at : t;
@@ -464,6 +566,7 @@ vi_time pw_next(struct pw_world *w)
     vi_time t = VI_NEVER;
 
     if (w->rates_stale) {
+        pw_storage_advance(w);
         w->rates_stale = false;
         policy_cpu_rates(w);
         w->next_stale = true;
@@ -475,7 +578,7 @@ vi_time pw_next(struct pw_world *w)
     for (unsigned k = 0; k < w->n_moving; k++)
         t = sooner(t, w->guest[w->moving[k]].until);
     w->next_stale = false;
-    return w->next = t;
+    return w->next = sooner(t, pw_storage_next(w));
 }
 
 void pw_advance(struct pw_world *w, vi_time t)
@@ -486,6 +589,7 @@ void pw_advance(struct pw_world *w, vi_time t)
     if (t < next)
         return;
     w->next_stale = true;
+    pw_storage_advance(w);
     settle_streams(w);
     for (unsigned k = w->n_moving; k > 0; k--)
         if (k <= w->n_moving && w->guest[w->moving[k - 1]].until <= t)
@@ -495,6 +599,8 @@ void pw_advance(struct pw_world *w, vi_time t)
 
         if (s->state == PW_RUNS && s->stage_ends <= t)
             stage_over(w, e);
+        if (s->state == PW_RUNS && s->stops_at && s->stops_at <= t)
+            finish(w, e);
         while (s->state == PW_RUNS && s->next_use < w->s->env[e].n_uses &&
                w->s->env[e].use[s->next_use].at <= t) {
             s->used_kb = w->s->env[e].use[s->next_use++].kb;
@@ -565,6 +671,7 @@ static void create(struct pw_world *w, unsigned env)
     }
     e->state = PW_RUNS;
     e->created = e->settled = w->now;
+    e->done = -in_seconds(w->s->start_takes) * d->stage[0].demand;
     e->stage_ends = VI_NEVER;
     note(w, PW_CREATED, env, PW_NOWHERE, PW_NOWHERE, at[0], 0);
     for (unsigned k = 0; k < d->guests; k++) {
@@ -587,7 +694,7 @@ void pw_set_weight(struct pw_world *w, unsigned guest, uint32_t weight)
 {
     w->guest[guest].weight = weight ? weight : 1;
     if (w->guest[guest].host != PW_NOWHERE)
-        touch(w, w->guest[guest].host);
+        pw_touch(w, w->guest[guest].host);
 }
 
 void pw_park(struct pw_world *w, unsigned guest, bool on)
@@ -600,7 +707,7 @@ void pw_park(struct pw_world *w, unsigned guest, bool on)
     if (on && g->index == 0)
         w->env[g->env].done -= PW_RESUME_S * pw_guest_demand(w, guest);
     g->cap = on ? HV_PARKED_PCT / 100.0 : 0;
-    touch(w, g->host);
+    pw_touch(w, g->host);
 }
 
 void pw_set_memory(struct pw_world *w, unsigned guest, uint64_t kb)

@@ -66,6 +66,10 @@ struct pw_env {
     double dirty_kbps;
     unsigned vcpus;   /* of each guest; 0 stands for 1 */
     uint64_t disk_kb; /* the data on each guest's disks, which a move copies */
+    /* A job whose guests are made before its start: the size of each one's saved memory, and the
+     * first of the hosts of its domain that they fill. Without `saved_kb` it has no guests yet. */
+    uint64_t saved_kb;
+    unsigned saved_on;
     unsigned priority;
     bool spins; /* a guest that waits for the others stays busy */
     /* For each second of work: round trips, and what each guest sends to each neighbour in a ring.
@@ -110,6 +114,12 @@ struct pw_scenario {
     bool has_equal_turns;              /* each domain promises that to each other's jobs */
     double visitors_part;              /* of a full host, which each domain promises each other */
     double dom0_cpus;                  /* what each host's dom0 uses */
+    double copying_cpus;               /* and beside that while it copies or saves guests */
+    uint64_t dom0_kb;                  /* its memory, beside that for guests */
+    double storage_kbps;               /* of each host; 0: guests can't be saved */
+    /* Guests have their CPUs and memory for so long before their work, and after it. */
+    vi_time start_takes, stop_takes;
+    bool is_quick;      /* peers gossip less often, and skip the times in which nothing changes */
     bool systems_place; /* Violin and the planner choose the hosts of new guests themselves */
     bool without_waits; /* `settle-time`, `cooldown`, `no-return` and `env-cooldown` are 0 */
     unsigned n_domains, n_hosts, n_envs, n_orders, n_quotes, n_rules, n_talks;
@@ -124,6 +134,8 @@ struct pw_scenario {
 /* ---- how it is now ---- */
 
 enum pw_state { PW_WAITS, PW_RUNS, PW_ENDED, PW_DIED };
+
+enum pw_memory { PW_RESIDENT, PW_WRITTEN, PW_ON_STORAGE, PW_READ };
 
 struct pw_guest {
     unsigned env, index, host;
@@ -144,6 +156,11 @@ struct pw_guest {
     vi_time began, until;
     double left_kb, sent_kb, rate_kbps, dirtied_kb;
     vi_time pause_left; /* beside what is left to send, while it is stalled */
+
+    enum pw_memory memory;
+    bool is_held;      /* it is to be saved, and to stay so */
+    vi_time stored_at; /* when it is completely written or read; 0: it is neither */
+    unsigned lies_on;  /* the host that has it saved, until its environment is created */
 };
 
 struct pw_env_state {
@@ -154,6 +171,7 @@ struct pw_env_state {
     uint64_t used_kb;  /* of each guest */
     double done, rate; /* in this stage, CPU seconds of each guest; per second */
     vi_time created, ended, settled, stage_ends;
+    vi_time stops_at; /* its work has ended, and its guests are gone then; 0: it hasn't */
     unsigned stamp;
 };
 
@@ -161,6 +179,7 @@ struct pw_host {
     unsigned domain;
     unsigned *guest, n;
     uint64_t reserved_kb; /* promised to those that come */
+    vi_time storage_free_at;
     bool dirty;
     unsigned stamp;
 };
@@ -176,7 +195,13 @@ enum pw_note_kind {
     PW_ARRIVES,
     PW_STAYS,
     PW_GROWS,
-    PW_SHRINKS
+    PW_SHRINKS,
+    PW_COPIED, /* a saved guest, before its environment is created */
+    PW_STOPS,
+    PW_SAVES,
+    PW_SAVED,
+    PW_RESTORES,
+    PW_RESTORED
 };
 extern const char *const pw_note_names[];
 struct pw_note {
@@ -230,9 +255,13 @@ void pw_free(struct pw_world *w);
 vi_time pw_next(struct pw_world *w);
 /* Time goes on to t ≤ pw_next(); what happens then happens. */
 void pw_advance(struct pw_world *w, vi_time t);
+/* Lets so much time pass before pw_next(), of which the guests' counters show nothing. */
+void pw_skip(struct pw_world *w, vi_time by);
 /* Brings the integrals of a host's guests (cpu_s, steal_s) up to now. */
 void pw_settle_host(struct pw_world *w, unsigned host);
 void pw_settle_env(struct pw_world *w, unsigned env);
+/* Has the host's CPUs divided anew. */
+void pw_touch(struct pw_world *w, unsigned host);
 
 /* Tries to create what waits and is due. */
 void pw_create_due(struct pw_world *w);
@@ -254,6 +283,9 @@ void pw_set_memory(struct pw_world *w, unsigned guest, uint64_t kb); /* the host
 /* A move's stream begins. stall: 0 or so long without progress, `hold` CPUs kept at the source
  * meanwhile. */
 void pw_stream(struct pw_world *w, unsigned guest, unsigned to, vi_time stall, double hold);
+/* Copies a saved guest of an environment that waits, with its disks. Then it `lies_on` that host.
+ */
+void pw_send_saved(struct pw_world *w, unsigned guest, unsigned to);
 /* It goes on at its destination; or where it is, nothing came of the move. */
 void pw_activate(struct pw_world *w, unsigned guest);
 void pw_cancel(struct pw_world *w, unsigned guest);
@@ -265,7 +297,7 @@ double pw_execution_s(const struct pw_world *w,
 /* ---- scenarios (policy_scenario.c) ---- */
 
 #define PW_FILE_MAX     WORDS_FILE_MAX
-#define PW_FILE_ENVS    512
+#define PW_FILE_ENVS    2048
 #define PW_FILE_DOMAINS 32
 #define PW_FILE_HOSTS   1000
 

@@ -7,7 +7,7 @@
 
 #include "peer/base/text.h"
 
-#define TIME_MAX (240 * VI_HOUR)
+#define TIME_MAX (999 * VI_HOUR)
 
 static const struct words_unit plain[] = {{"", 1}, {0}}, percent[] = {{"%", 1}, {0}};
 static const struct words_unit times[] = {{"us", 1},   {"ms", 1e3},   {"s", 1e6},
@@ -143,7 +143,7 @@ vi_time words_time(struct words *w)
     double v = quantity_of(words_peek(w), times);
     bool good = v >= 0 && v <= (double)TIME_MAX;
 
-    return words_pass(w, good, "a time such as 500ms, 20s, 5m (240h at most)") ? (vi_time)(v + .5)
+    return words_pass(w, good, "a time such as 500ms, 20s, 5m (999h at most)") ? (vi_time)(v + .5)
                                                                                : 0;
 }
 
@@ -168,7 +168,7 @@ void words_open(struct words *w, const char *text, size_t len, struct words_erro
 {
     *err = (struct words_error){0};
     *w = (struct words){.err = err, .rest = text, .end = text + len};
-    words_check(w, len <= WORDS_FILE_MAX, "262144 bytes at most");
+    words_check(w, len <= WORDS_FILE_MAX, "1048576 bytes at most");
 }
 
 bool words_next_line(struct words *w)

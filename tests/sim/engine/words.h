@@ -11,9 +11,9 @@
 
 #include "peer/base/clock.h"
 
-#define WORDS_FILE_MAX 262144 /* bytes */
-#define WORDS_LINE_MAX 320    /* bytes of a line, with its NUL */
-#define WORDS_MAX      40     /* on a line */
+#define WORDS_FILE_MAX 1048576 /* bytes */
+#define WORDS_LINE_MAX 320     /* bytes of a line, with its NUL */
+#define WORDS_MAX      40      /* on a line */
 
 struct words_error {
     unsigned line; /* 0: of the whole file */

@@ -6,9 +6,10 @@
 
 #include "tests/sim/peers/violin.h"
 
-const char *const pw_system_names[PW_SYSTEMS] = {"static",          "reference", "violin-20s",
-                                                 "violin-modelled", "planner",   "violin-turns",
-                                                 "queue-site",      "queue-all", "queue-shortest"};
+const char *const pw_system_names[PW_SYSTEMS] = {
+    "static",        "reference",           "violin-20s",    "violin-modelled",    "planner",
+    "violin-turns",  "queue-shortest",      "queue-area",    "queue-packed",       "queue-greedy",
+    "queue-suspend", "queue-suspend-tiers", "queue-requeue", "queue-requeue-tiers"};
 
 static bool say;
 
@@ -53,7 +54,7 @@ struct pw_run *policy_run(const struct pw_scenario *s, enum pw_system system, ui
         policy_reference_play(r->w);
     else if (system == PW_PLANNER)
         policy_planner_play(r->w);
-    else if (system >= PW_QUEUE_SITE)
+    else if (system >= PW_QUEUE_SHORTEST)
         policy_queue_play(r->w, system);
     else
         play_violin(r);

@@ -11,14 +11,20 @@ enum pw_system {
     PW_VIOLIN,         /* … stalls as its memory, its dirty rate and the link make it */
     PW_PLANNER,        /* a central planner of whole jobs: policy_planner.c */
     PW_TURNS,          /* as PW_VIOLIN, and environments with a `run-time` take turns */
-    PW_QUEUE_SITE,     /* a batch queue in each domain: policy_queue.c */
-    PW_QUEUE_ALL,      /* one for all domains */
-    PW_QUEUE_SHORTEST, /* the same, with the shortest `run-time` first */
+    PW_QUEUE_SHORTEST, /* this and the following are batch queues: policy_queue.c */
+    PW_QUEUE_AREA,
+    PW_QUEUE_PACKED,
+    PW_QUEUE_GREEDY,
+    PW_QUEUE_SUSPEND,
+    PW_QUEUE_SUSPEND_TIERS,
+    PW_QUEUE_REQUEUE,
+    PW_QUEUE_REQUEUE_TIERS,
     PW_SYSTEMS
 };
 extern const char *const pw_system_names[PW_SYSTEMS];
 
-#define PW_STALL (20 * VI_SEC)
+#define PW_STALL       (20 * VI_SEC)
+#define PW_QUEUE_HOSTS 32 /* at most, in a scenario that a batch queue plays */
 
 struct pw_run {
     enum pw_system system;

@@ -16,6 +16,7 @@
 
 static const struct words_unit sizes[] = {{"KB", 1}, {"MB", 1024}, {"GB", 1048576}, {0}};
 static const struct words_unit rates[] = {{"KB/s", 1}, {"MB/s", 1024}, {"GB/s", 1048576}, {0}};
+static const struct words_unit decimal_rates[] = {{"MB/s", 1e6 / 1024}, {"GB/s", 1e9 / 1024}, {0}};
 static const struct words_unit bandwidths[] = {
     {"Mb/s", 1e6 / 8 / 1024}, {"Gb/s", 1e9 / 8 / 1024}, {0}};
 
@@ -161,6 +162,10 @@ static void of_env(struct words *w, struct pw_env *e)
         e->vcpus = words_whole(w, 1, 128, "1 to 128 vCPUs");
     } else if (words_take(w, "data")) {
         e->disk_kb = memory(w);
+    } else if (words_take(w, "saved")) {
+        e->saved_kb = memory(w);
+        words_need(w, "on");
+        e->saved_on = words_whole(w, 1, PW_FILE_HOSTS, "a host, by its number from 1") - 1;
     } else if (words_take(w, "priority")) {
         e->priority = words_whole(w, 0, 100, "a priority from 0 to 100");
     } else if (words_take(w, "spins")) {
@@ -177,8 +182,8 @@ static void of_env(struct words *w, struct pw_env *e)
         words_need(w, "host");
     } else {
         words_fail(
-            w, "size, start, run-time, memory, maximum, used, dirty, vcpus, data, priority, spins, "
-               "syncs, exchange, anywhere or on each host");
+            w, "size, start, run-time, memory, maximum, used, dirty, vcpus, data, saved, priority, "
+               "spins, syncs, exchange, anywhere or on each host");
     }
 }
 
@@ -207,7 +212,7 @@ static void kw_environment(struct words *w, struct pw_scenario *s)
     words_check(w, e.kb, "memory");
     if (!e.max_kb)
         e.max_kb = 4 * e.kb;
-    if (words_check(w, s->n_envs < PW_FILE_ENVS, "512 environments at most"))
+    if (words_check(w, s->n_envs < PW_FILE_ENVS, "2048 environments at most"))
         s->env[s->n_envs++] = e;
 }
 
@@ -323,11 +328,24 @@ static void kw_wan(struct words *w, struct pw_scenario *s)
     s->wan_round_trip_s = in_seconds(words_time(w));
 }
 
-/* dom0 SHARE */
+/* dom0 SHARE [copying SHARE] [memory MEMORY] */
 static void kw_dom0(struct words *w, struct pw_scenario *s)
 {
     s->dom0_cpus = words_share(w);
     words_check(w, s->dom0_cpus < 1, "less than 100%");
+    if (words_take(w, "copying"))
+        s->copying_cpus = words_share(w);
+    if (words_take(w, "memory"))
+        s->dom0_kb = memory(w);
+}
+
+/* guests start T stop T */
+static void kw_guests(struct words *w, struct pw_scenario *s)
+{
+    words_need(w, "start");
+    s->start_takes = words_time(w);
+    words_need(w, "stop");
+    s->stop_takes = words_time(w);
 }
 
 /* paper METRIC VALUE */
@@ -373,6 +391,12 @@ static void statement(struct words *w, struct pw_scenario *s)
         kw_wan(w, s);
     else if (words_take(w, "dom0"))
         kw_dom0(w, s);
+    else if (words_take(w, "guests"))
+        kw_guests(w, s);
+    else if (words_take(w, "storage"))
+        s->storage_kbps = words_quantity(w, decimal_rates, 1, KB_MAX, "a rate such as 2GB/s");
+    else if (words_take(w, "quick"))
+        s->is_quick = true;
     else if (words_take(w, "cpu-share"))
         s->visitors_part = words_share(w);
     else if (words_take(w, "equal-turns"))
@@ -391,8 +415,8 @@ static void statement(struct words *w, struct pw_scenario *s)
         s->length = words_time(w);
     else
         words_fail(w, "name, title, domain, environment, stage, use, rule, talk, at, link, wan, "
-                      "dom0, cpu-share, equal-turns, place, impatient, evaluate, range, paper "
-                      "or run");
+                      "dom0, guests, storage, quick, cpu-share, equal-turns, place, impatient, "
+                      "evaluate, range, paper or run");
 }
 
 bool pw_parse(struct pw_scenario *s, const char *text, size_t len, struct words_error *err)

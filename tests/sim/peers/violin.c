@@ -17,6 +17,7 @@ const char *const violin_channels[VIOLIN_CHANNELS] = {
 _Static_assert(PW_NOWHERE == NOBODY, "hosts and guests have the numbers of policy_world");
 
 #define ORDER_AGAIN VI_SEC
+#define SKIP_AGAIN  (100 * VI_MSEC)
 #define START_OVER  (5 * VI_SEC) /* the hosts don't all start at once */
 
 void violin_config_init(struct violin_config *c, uint64_t seed)
@@ -290,10 +291,15 @@ static void take_notes(struct violin *v)
     while (v->notes_taken < v->pw->n_notes) {
         const struct pw_note n = v->pw->note[v->notes_taken++];
 
+        v->acted_at = world_now(v->site.w);
         if (n.kind == PW_CREATED)
             vn_hv_created(v, n.env);
         else if (n.kind == PW_FINISHED)
             vn_hv_ended(v, n.env);
+        else if (n.kind == PW_STOPS)
+            vn_hv_job_changed(v, n.env);
+        else if (n.kind >= PW_SAVES)
+            vn_hv_changed(v, n.from);
         if (n.kind == PW_CREATED || n.kind == PW_REFUSED)
             vn_turns_order(v, n.env, n.kind == PW_CREATED);
     }
@@ -352,6 +358,10 @@ static void go_on(struct violin *v, vi_time t, bool until_over)
         take_notes(v);
         orders(v);
         next = sooner(pw_next(v->pw), sooner(t, next_order_at(v)));
+        if (v->pw->s->is_quick) {
+            vn_skip(v, next);
+            next = sooner(sooner(next, pw_next(v->pw)), v->pw->now + SKIP_AGAIN);
+        }
         while (world_step(v->site.w, v->begin + next)) {
             take_notes(v);
             next = sooner(next, pw_next(v->pw));

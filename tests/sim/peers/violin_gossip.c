@@ -9,6 +9,10 @@
 #include "peer/daemon/federation/represent.h"
 #include "tests/sim/peers/violin_internal.h"
 
+/* In a quick scenario, peers gossip so many times less often. The queue has messages of its own. */
+#define RARER_PROBES 30
+#define RARER_NEWS   6
+
 /* ---- the cores' calls ---- */
 
 static bool verify(void *arg, const uint8_t key[GOSSIP_KEY], const uint8_t *data, size_t len,
@@ -36,6 +40,16 @@ static void configure(struct gossip_config *c)
 {
     c->verify = verify;
     c->accept = accept_record;
+}
+
+static void configure_quick(struct gossip_config *c)
+{
+    configure(c);
+    c->probe_interval *= RARER_PROBES;
+    c->silence *= RARER_PROBES;
+    c->silence_most *= RARER_PROBES;
+    c->sync_interval *= RARER_NEWS;
+    c->store_interval *= RARER_NEWS;
 }
 
 static void put(struct vn_host *h, struct gossip *g, unsigned kind, const struct vi_id *key,
@@ -301,7 +315,7 @@ void vn_gossip_pump(struct vn_host *h)
     }
 
     if (h->m.fed && vn_now(h) >= h->look_at) {
-        h->look_at = vn_now(h) + REPRESENT_LOOK;
+        h->look_at = vn_now(h) + (h->v->pw->s->is_quick ? RARER_NEWS : 1) * REPRESENT_LOOK;
         publish_summary(h);
     }
     if (h->m.fed && vn_now(h) >= h->view_at) {
@@ -319,9 +333,10 @@ vi_time vn_gossip_deadline(const struct vn_host *h)
 void vn_gossip_open(struct vn_host *h)
 {
     static const struct member_hooks hooks = {effect, declare, redirect, configure};
+    static const struct member_hooks quick = {effect, declare, redirect, configure_quick};
     const struct pw_domain *d = &h->v->pw->s->domain[h->m.domain];
 
-    h->m.hooks = &hooks;
+    h->m.hooks = h->v->pw->s->is_quick ? &quick : &hooks;
     member_open(&h->m, vn_now(h));
     if (d->hosts > 1)
         member_seed(&h->m, h->m.gossip, h->m.n == d->first ? d->first + 1 : d->first, vn_now(h));

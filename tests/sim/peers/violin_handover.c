@@ -12,6 +12,8 @@ int vn_handover_describe(struct simhost *sim, unsigned guest, struct handover_gu
         return VI_ENOTFOUND;
     needs.kb = h->v->pw->guest[guest].kb;
     (void)policy_needs(h->policy, &offer->uuid, &needs);
+    if (vn_is_saved(&h->v->pw->guest[guest])) /* it stays saved there */
+        needs = (struct policy_needs){0};
 
     offer->env = h->v->env_id[h->v->pw->guest[guest].env];
     offer->domid = c->domid;
@@ -36,6 +38,8 @@ int vn_handover_admit(struct simhost *sim, const struct handover_view *v,
         h->v->pw->unfit++;
         return VI_EUNSUPPORTED;
     }
+    if (!needs.kb) /* a saved guest needs only storage */
+        return 0;
     policy_promised(h->policy, vn_now(h), &v->peer, &kb, &pct);
     needs.crowds = policy_may_crowd(h->policy, vn_now(h), &v->peer) ||
                    (h->turns && turns_here(h->turns, &v->guest->env).awaits_nodes);
@@ -69,7 +73,8 @@ static void came(struct vn_host *h, const struct handover_effect *fx)
                               .peer = fx->peer,
                               .needs = {.kb = fx->guest->kb, .pct = fx->guest->pct}};
 
-    policy_step(h->policy, vn_now(h), &ev);
+    if (fx->guest->kb)
+        policy_step(h->policy, vn_now(h), &ev);
     vn_rules_came(h, fx->guest, &fx->peer);
 }
 

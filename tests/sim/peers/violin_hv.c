@@ -6,14 +6,29 @@
 #define CONNECTED (10 * VI_MSEC) /* from the request to suspend until the stream arrives */
 #define BUILT     (30 * VI_MSEC) /* from a stream's end to a guest that is there, paused */
 
-/* The hosts list a job's nodes only when all are there, or all are gone. */
-static void tell_turns(struct violin *v, unsigned env)
+bool vn_is_saved(const struct pw_guest *g)
 {
-    for (unsigned n = 0; vn_takes_turns(v, env) && n < v->pw->s->n_hosts; n++)
-        if (vn_host(v, n)) {
-            vn_host(v, n)->guests_changed = true;
-            simhost_settle(&v->site.host[n]);
-        }
+    return g->memory == PW_ON_STORAGE || g->memory == PW_READ;
+}
+
+void vn_hv_changed(struct violin *v, unsigned host)
+{
+    struct vn_host *h = vn_host(v, host);
+    if (!h)
+        return;
+
+    h->guests_changed = true;
+    policy_hurry(h->policy, vn_now(h));
+    simhost_settle(h->sim);
+}
+
+void vn_hv_job_changed(struct violin *v, unsigned env)
+{
+    const struct pw_guest *first = &v->pw->guest[v->pw->env[env].first];
+
+    for (unsigned k = 0; vn_takes_turns(v, env) && k < v->pw->s->env[env].guests; k++)
+        if (first[k].host != PW_NOWHERE)
+            vn_hv_changed(v, first[k].host);
 }
 
 void vn_hv_created(struct violin *v, unsigned env)
@@ -31,7 +46,7 @@ void vn_hv_created(struct violin *v, unsigned env)
         vn_gossip_takes_part(h);
         vn_pump(h);
     }
-    tell_turns(v, env);
+    vn_hv_job_changed(v, env); /* the hosts list its nodes only when all are there */
 }
 
 /* ---- streams ---- */
@@ -124,14 +139,18 @@ void vn_hv_ended(struct violin *v, unsigned env)
         if (x->guest >= first && x->guest < first + n)
             breaks(v, x);
     }
-    for (unsigned h = 0; h < v->pw->s->n_hosts; h++)
+    for (unsigned h = 0; h < v->pw->s->n_hosts; h++) {
+        unsigned had = v->site.host[h].n_copies;
+
         for (unsigned g = first; vn_host(v, h) && g < first + n; g++)
             if (simhost_copy(&v->site.host[h], g)) {
                 simhost_destroy(&v->site.host[h], g);
                 vn_gossip_takes_part(vn_host(v, h));
                 vn_pump(vn_host(v, h));
             }
-    tell_turns(v, env);
+        if (vn_takes_turns(v, env) && v->site.host[h].n_copies < had)
+            vn_hv_changed(v, h);
+    }
 }
 
 void vn_hv_suspend(struct vn_host *h, const struct handover_effect *fx)
@@ -155,7 +174,7 @@ void vn_hv_suspend(struct vn_host *h, const struct handover_effect *fx)
                                 .to = &v->site.host[to],
                                 .guest = job.guest,
                                 .flows = true,
-                                .reserved_kb = v->pw->guest[job.guest].kb};
+                                .reserved_kb = fx->guest->kb ? v->pw->guest[job.guest].kb : 0};
     v->pw->host[to].reserved_kb += x->reserved_kb;
     vn_catch_up(v);
     (void)policy_view(h->policy, vn_now(h), &fx->guest->uuid, &pv);
@@ -203,6 +222,8 @@ int vn_hv_operate(const struct simjob *job, struct handover_event *answer)
         return err;
 
     h->guests_changed = true;
+    if (h->turns && job->op != HANDOVER_OP_QUERY)
+        policy_hurry(h->policy, vn_now(h));
     if (job->op == HANDOVER_OP_DESTROY) {
         vn_gossip_takes_part(h);
     } else if (job->op == HANDOVER_OP_RESUME) {

@@ -61,6 +61,7 @@ struct violin {
         size_t n;
     } took[2]; /* evaluations: all; those that looked at other hosts */
     bool looked;
+    vi_time acted_at;   /* when guests last changed, or a turns' core ordered that */
     bool has_turn_come; /* for an environment that waits */
 };
 
@@ -135,10 +136,18 @@ bool vn_takes_turns(const struct violin *v, unsigned env);
 void vn_turns_order(struct violin *v, unsigned env, bool is_made);
 /* Returns the number of hosts that it has filled in: 0 while the environment must wait. */
 unsigned vn_turns_place(struct violin *v, unsigned env, unsigned host[PW_GUESTS]);
+/* Sends a job's saved nodes to those hosts, and brings these into the order of the nodes. Returns
+ * whether all are there. */
+bool vn_turns_send_nodes(struct violin *v, unsigned env, unsigned host[PW_GUESTS]);
 void vn_turns_evaluated(struct vn_host *h);
 void vn_turns_message(struct vn_host *h, const struct vi_id *from, const uint8_t *data, size_t len);
 void vn_turns_stayed(struct vn_host *h, const struct vi_id *env);
 bool vn_turns_pump(struct vn_host *h); /* did it do anything? */
+
+/* ---- violin_skip.c ---- */
+
+/* If the peers are quiet, lets the guests' world go on alone, but not as far as `until`. */
+void vn_skip(struct violin *v, vi_time until);
 
 /* ---- violin_moves.c ---- */
 
@@ -176,6 +185,12 @@ bool vn_handover_effect(struct simhost *sim, const struct handover_effect *fx);
 
 void vn_hv_created(struct violin *v, unsigned env);
 void vn_hv_ended(struct violin *v, unsigned env);
+/* Tells the turns' core of a host that its guests have changed, and has them measured. */
+void vn_hv_changed(struct violin *v, unsigned host);
+/* Tells the same to all hosts of a job. */
+void vn_hv_job_changed(struct violin *v, unsigned env);
+/* Returns whether the guest has no domain that runs. */
+bool vn_is_saved(const struct pw_guest *g);
 void vn_hv_suspend(struct vn_host *h, const struct handover_effect *fx);
 void vn_hv_restore(struct vn_host *h, const struct handover_effect *fx);
 void vn_hv_end_stream(struct violin *v, const struct vi_id *id);

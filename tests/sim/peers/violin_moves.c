@@ -182,7 +182,7 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
         const struct guest_copy *c = &h->sim->copy[k];
         const struct pw_guest *g = &w->guest[c->guest];
 
-        if (c->incoming || c->is == COPY_SUSPENDED)
+        if (c->incoming || c->is == COPY_SUSPENDED || vn_is_saved(g))
             continue;
         guests[n] = (struct survey_guest){.env = h->v->env_id[g->env],
                                           .home = h->v->domain_id[w->s->env[g->env].domain],

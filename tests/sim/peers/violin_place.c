@@ -115,6 +115,8 @@ static bool place_in_turn(struct violin *v, unsigned env, unsigned host[PW_GUEST
         vn_turns_refused(v, env);
         return false;
     }
+    if (!vn_turns_send_nodes(v, env, host))
+        return false;
     if (domain != e->domain)
         note_abroad(v, env, domain);
     return true;

@@ -212,8 +212,10 @@ static void evaluate(struct vn_host *h)
     if (s->arrivals > h->v->count.most_arrivals)
         h->v->count.most_arrivals = s->arrivals;
     for (unsigned k = 0; k < h->sim->n_copies && s->n_guests < POLICY_GUESTS; k++) {
-        used += h->v->pw->guest[h->sim->copy[k].guest].kb;
-        if (!h->sim->copy[k].incoming)
+        const struct pw_guest *g = &h->v->pw->guest[h->sim->copy[k].guest];
+
+        used += g->memory == PW_ON_STORAGE ? 0 : g->kb;
+        if (!h->sim->copy[k].incoming && !vn_is_saved(g))
             one_guest(h, &guests[s->n_guests++], &h->sim->copy[k]);
     }
     s->free_kb = d->kb > used ? d->kb - used : 0;

@@ -38,6 +38,19 @@ static bool has_of(const struct vn_host *h, unsigned env)
     return false;
 }
 
+/* Returns the first environment from that number on with a guest on the host, or PW_NOWHERE. */
+static unsigned next_env(const struct vn_host *h, unsigned from)
+{
+    unsigned first = PW_NOWHERE;
+
+    for (unsigned k = 0; k < h->sim->n_copies; k++) {
+        unsigned env = h->v->pw->guest[h->sim->copy[k].guest].env;
+
+        first = env >= from && env < first ? env : first;
+    }
+    return first;
+}
+
 static void place_of(const struct violin *v, unsigned guest, struct policy_place *p)
 {
     const struct pw_guest *g = &v->pw->guest[guest];
@@ -60,8 +73,8 @@ void vn_rules_snapshot(struct vn_host *h, struct policy_snapshot *s)
     for (unsigned i = 0; i < w->s->n_rules; i++)
         if (has_of(h, w->s->rule[i].env))
             rules[s->rules.n++] = h->v->rule[i];
-    for (unsigned e = 0; e < w->s->n_envs; e++) {
-        if (w->env[e].state != PW_RUNS || w->s->env[e].guests < 2 || !has_of(h, e))
+    for (unsigned e = next_env(h, 0); e != PW_NOWHERE; e = next_env(h, e + 1)) {
+        if (w->env[e].state != PW_RUNS || w->s->env[e].guests < 2)
             continue;
         for (unsigned k = 0; k < w->s->env[e].guests && s->rules.n_places < POLICY_PLACES; k++)
             if (w->guest[w->env[e].first + k].host != h->m.n)
@@ -69,17 +82,17 @@ void vn_rules_snapshot(struct vn_host *h, struct policy_snapshot *s)
     }
 }
 
-static void ring_talks(struct vn_host *h, struct policy_talk *talks, unsigned *n)
+static void ring_talks(struct vn_host *h, unsigned env, struct policy_talk *talks, unsigned *n)
 {
     struct pw_world *w = h->v->pw;
+    const unsigned first = w->env[env].first;
+    const double kbps = 2 * pw_exchange_kbps(w, env);
 
-    for (unsigned a = 0; a < w->n_guests && *n < POLICY_TALKS; a++) {
+    for (unsigned a = first; kbps > 0 && a < first + w->s->env[env].guests && *n < POLICY_TALKS;
+         a++) {
         struct pw_guest *g = &w->guest[a];
         unsigned b = pw_next_in_ring(w, a);
-        double kbps = 2 * pw_exchange_kbps(w, g->env);
 
-        if (kbps <= 0)
-            continue;
         g->was_apart |= g->host != w->guest[b].host;
         if (g->was_apart && (g->host == h->m.n || w->guest[b].host == h->m.n))
             talks[(*n)++] =
@@ -108,7 +121,8 @@ void vn_rules_talks(struct vn_host *h, struct policy_snapshot *s)
         to->bytes_s = t->kbps * 1024;
         s->n_talks++;
     }
-    ring_talks(h, talks, &s->n_talks);
+    for (unsigned e = next_env(h, 0); e != PW_NOWHERE; e = next_env(h, e + 1))
+        ring_talks(h, e, talks, &s->n_talks);
 }
 
 const struct policy_rules *vn_rules_all(void *arg)

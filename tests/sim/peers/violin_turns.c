@@ -1,7 +1,10 @@
-/* A simulated peer's part in jobs' turns, as peer/daemon/turns/ plays it. A job is ordered at one
- * host of its home, and its nodes are made at once when their turn has come. */
+/* A simulated peer's part in jobs' turns, as peer/daemon/queue/ plays it. A job is ordered at one
+ * host of its home. When its turn has come, its nodes are made at once, or the saved ones are sent
+ * to their place and started. */
+#include <math.h>
 #include <string.h>
 
+#include "tests/sim/balance/policy_storage.h"
 #include "tests/sim/peers/violin_internal.h"
 
 #define NEW_FOR (10 * VI_SEC)
@@ -24,6 +27,24 @@ static bool terms(void *arg, const struct vi_id *env, struct turn_terms *out)
     return true;
 }
 
+static void describe_saving(const struct pw_world *w, const struct pw_guest *g,
+                            struct turn_guest *out)
+{
+    bool is_busy = g->memory != PW_RESIDENT || w->env[g->env].stops_at;
+
+    out->is_held = g->is_held;
+    out->is_saved = vn_is_saved(g);
+    out->is_movable = g->is_held ? g->memory == PW_ON_STORAGE : !is_busy;
+    if (w->s->storage_kbps <= 0) {
+        out->obstacle = TURN_UNSAVED_DISK;
+        return;
+    }
+
+    if (!g->is_held && (is_busy || out->is_migrating))
+        out->obstacle = TURN_UNSAVED_BUSY;
+    out->save_s = out->restore_s = (uint32_t)ceil((double)g->kb / w->s->storage_kbps);
+}
+
 static unsigned guests(void *arg, const struct turn_guest **out)
 {
     static struct turn_guest all[POLICY_GUESTS];
@@ -38,18 +59,17 @@ static unsigned guests(void *arg, const struct turn_guest **out)
         if (c->incoming || c->is == COPY_SUSPENDED || g->host != h->m.n || n == POLICY_GUESTS)
             continue;
 
-        all[n++] = (struct turn_guest){.uuid = uuid,
-                                       .env = h->v->env_id[g->env],
-                                       .is_of_job = e->run_time > 0,
-                                       .is_parked = g->cap > 0,
-                                       .is_migrating = handover_sends(h->sim->handovers, &uuid) ||
-                                                       envmove_holds(h->sim->moves, &uuid),
-                                       .is_movable = true,
-                                       .obstacle = TURN_UNSAVED_DISK,
-                                       .is_new = w->now - w->env[g->env].created < NEW_FOR,
-                                       .vcpus = e->vcpus,
-                                       .kb = g->kb,
-                                       .disk_kb = e->disk_kb};
+        all[n] = (struct turn_guest){.uuid = uuid,
+                                     .env = h->v->env_id[g->env],
+                                     .is_of_job = e->run_time > 0,
+                                     .is_parked = g->cap > 0,
+                                     .is_migrating = handover_sends(h->sim->handovers, &uuid) ||
+                                                     envmove_holds(h->sim->moves, &uuid),
+                                     .is_new = w->now - w->env[g->env].created < NEW_FOR,
+                                     .vcpus = e->vcpus,
+                                     .kb = g->kb,
+                                     .disk_kb = e->disk_kb};
+        describe_saving(w, g, &all[n++]);
     }
     *out = all;
     return n;
@@ -80,12 +100,16 @@ static bool avoids(void *arg, const struct vi_id *env, const struct vi_id *host)
 void vn_turns_open(struct vn_host *h)
 {
     struct envmove_config moves;
+    struct policy_config usual;
 
     envmove_config_init(&moves);
+    policy_config_init(&usual);
     struct turns_config c = {.self = h->sim->who->id,
                              .policy = h->policy,
                              .period = h->v->pw->s->period,
-                             .abroad_kb_s = moves.bandwidth_kbps};
+                             .abroad_kb_s = moves.bandwidth_kbps,
+                             .cooldown = usual.cooldown,
+                             .no_return = usual.no_return};
 
     vn_moves_configure(h->sim, &moves);
     c.hooks = (struct turns_hooks){moves.hooks, terms,      guests,          next_peer,
@@ -102,18 +126,23 @@ static struct vn_host *ordered_at(struct violin *v, unsigned env)
     return must_have(vn_host(v, home->first + env % home->hosts));
 }
 
-static void wish(struct vn_host *h, unsigned env, enum turn_wish_kind kind)
+static void wish(struct vn_host *h, unsigned env, bool is_wanted)
 {
     const struct pw_env *e = &h->v->pw->s->env[env];
     const unsigned refusals = h->v->pw->env[env].refusals;
-    const struct turn_request r = {kind,
-                                   .attempt = refusals,
-                                   .was_refused = refusals > 0,
-                                   .waited_s = (uint32_t)((h->v->pw->now - e->start) / VI_SEC),
-                                   .nodes = e->guests,
-                                   .vcpus = e->vcpus,
-                                   .kb = e->kb};
+    const struct pw_guest *first = &h->v->pw->guest[h->v->pw->env[env].first];
+    const enum turn_wish_kind kind = e->saved_kb ? TURN_WISH_START : TURN_WISH_MAKE;
+    struct turn_request r = {is_wanted ? kind : TURN_WISH_NONE,
+                             .attempt = refusals,
+                             .was_refused = refusals > 0,
+                             .waited_s = (uint32_t)((h->v->pw->now - e->start) / VI_SEC),
+                             .nodes = e->guests,
+                             .vcpus = e->vcpus,
+                             .kb = e->kb,
+                             .disk_kb = e->saved_kb ? e->disk_kb : 0};
 
+    for (unsigned k = 0; e->saved_kb && k < e->guests; k++)
+        turn_place_add(&r.at, &h->v->site.directory.of[first[k].lies_on].id);
     turns_step(h->turns, vn_now(h),
                &(struct turns_event){TURNS_EV_WISH, .env = h->v->env_id[env], .request = &r});
 }
@@ -129,14 +158,14 @@ void vn_turns_order(struct violin *v, unsigned env, bool is_made)
     for (unsigned i = 0; is_made && i < h->n_waiting; i++)
         if (h->waiting[i] == env)
             REMOVE(h->waiting, h->n_waiting, &h->waiting[i]);
-    wish(h, env, is_made ? TURN_WISH_NONE : TURN_WISH_MAKE);
+    wish(h, env, !is_made);
     simhost_settle(h->sim);
 }
 
 void vn_turns_refused(struct violin *v, unsigned env)
 {
     v->pw->env[env].refusals++;
-    wish(ordered_at(v, env), env, TURN_WISH_MAKE);
+    wish(ordered_at(v, env), env, true);
 }
 
 bool vn_takes_turns(const struct violin *v, unsigned env)
@@ -162,12 +191,48 @@ unsigned vn_turns_place(struct violin *v, unsigned env, unsigned host[PW_GUESTS]
     return n;
 }
 
+/* Takes a slot on that host out of a list, or any for PW_NOWHERE. Returns its host or PW_NOWHERE.
+ */
+static unsigned take_slot(unsigned *slots, unsigned n, unsigned wanted)
+{
+    for (unsigned *slot = slots; slot < slots + n; slot++) {
+        unsigned host = *slot;
+
+        if (host != PW_NOWHERE && (host == wanted || wanted == PW_NOWHERE)) {
+            *slot = PW_NOWHERE;
+            return host;
+        }
+    }
+    return PW_NOWHERE;
+}
+
+bool vn_turns_send_nodes(struct violin *v, unsigned env, unsigned host[PW_GUESTS])
+{
+    const unsigned first = v->pw->env[env].first, n = v->pw->s->env[env].guests;
+    const struct pw_guest *g = &v->pw->guest[first];
+    unsigned slots[PW_GUESTS];
+    bool are_there = true;
+    if (!v->pw->s->env[env].saved_kb)
+        return true;
+
+    /* Nodes stay where the place has room for them, and the others fill it up in their order. */
+    memcpy(slots, host, sizeof slots);
+    for (unsigned k = 0; k < n; k++)
+        host[k] = take_slot(slots, n, g[k].streaming ? g[k].to : g[k].lies_on);
+    for (unsigned k = 0; k < n; k++) {
+        host[k] = host[k] == PW_NOWHERE ? take_slot(slots, n, PW_NOWHERE) : host[k];
+        pw_send_saved(v->pw, first + k, host[k]);
+        are_there &= !g[k].streaming;
+    }
+    return are_there;
+}
+
 /* ---- events and effects ---- */
 
 void vn_turns_evaluated(struct vn_host *h)
 {
     for (unsigned i = 0; i < h->n_waiting; i++)
-        wish(h, h->waiting[i], TURN_WISH_MAKE);
+        wish(h, h->waiting[i], true);
     h->guests_changed = true;
 }
 
@@ -203,7 +268,11 @@ static void perform(struct vn_host *h, const struct turns_effect *fx)
         vi_rng_id(&h->sim->who->rng, &leave.id);
         (void)envmoves_step(h->sim->moves, vn_now(h), &leave);
         break;
-    case TURNS_FX_SAVE: /* its guests say that they can't be saved */
+    case TURNS_FX_SAVE:
+        vn_catch_up(h->v);
+        pw_hold(h->v->pw, g, fx->on);
+        h->guests_changed = true;
+        break;
     case TURNS_FX_NOTE: break;
     }
 }
@@ -234,6 +303,8 @@ bool vn_turns_pump(struct vn_host *h)
         const struct turns_effect copy = *fx;
 
         perform(h, &copy);
+        if (copy.kind != TURNS_FX_SEND)
+            h->v->acted_at = vn_now(h);
         any = true;
     }
     h->v->has_turn_come |= has_a_turn_come(h);

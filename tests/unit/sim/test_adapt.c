@@ -117,7 +117,7 @@ static void what_is_wrong_is_said_with_its_line(void **state)
         {HEAD "evaluate every 10ms needed 3\n", "every 1s", 5},
         {HEAD "link 0Gb/s\n", "a bandwidth", 5},
         {HEAD "paper x y\n", "a number", 5},
-        {HEAD "run 241h\n", "240h", 5},
+        {HEAD "run 1000h\n", "999h", 5},
         {HEAD "walk\n", "name, title", 5},
     };
 

@@ -215,14 +215,63 @@ static double short_job_ends_s(enum pw_system system, const char *more_of_it)
     return ended_s;
 }
 
-static void only_turns_let_a_short_job_pass_one_that_runs(void **unused)
+static void only_preemption_lets_a_short_job_pass_one_that_runs(void **unused)
 {
     (void)unused;
-    assert_in_range(short_job_ends_s(PW_QUEUE_SITE, "anywhere"), 1320, 1340);
-    assert_in_range(short_job_ends_s(PW_QUEUE_ALL, "anywhere"), 180, 190);
-    assert_in_range(short_job_ends_s(PW_QUEUE_ALL, ""), 1320, 1340);
+    assert_in_range(short_job_ends_s(PW_QUEUE_SHORTEST, "anywhere"), 180, 190);
     assert_in_range(short_job_ends_s(PW_QUEUE_SHORTEST, ""), 720, 740);
+    assert_in_range(short_job_ends_s(PW_QUEUE_SUSPEND, ""), 180, 190);
+    assert_in_range(short_job_ends_s(PW_QUEUE_REQUEUE_TIERS, ""), 180, 190);
     assert_in_range(short_job_ends_s(PW_TURNS, ""), 180, 190);
+}
+
+/* Each job takes the only host's CPUs and most of its memory: 20 s at the rate of its storage. */
+#define FULL_HOST                                                                                  \
+    "name jobs\nrun 2h\nplace\nlink 10Gb/s\nstorage 1024MB/s\nguests start 3s stop 3s\n"           \
+    "domain home hosts 1 cpus 8 memory 32GB\n"                                                     \
+    "environment long in home guests 1 vcpus 8 memory 20000MB used 15000MB maximum 20000MB "       \
+    "start 20s run-time 1h saved 300MB on 1\nstage long for 900s\n"                                \
+    "environment short in home guests 1 vcpus 8 memory 20000MB used 15000MB maximum 20000MB "      \
+    "start 200s run-time 2m saved 300MB on 1\nstage short for 100s\n"
+
+static double lost_s(const char *text, enum pw_system system, unsigned env)
+{
+    struct words_error err;
+
+    if (!pw_parse(&scenario, text, strlen(text), &err))
+        fail_msg("line %u: %s", err.line, err.text);
+    run = policy_run(&scenario, system, 1);
+    assert_int_equal(run->w->env[env].state, PW_ENDED);
+
+    double lost = pw_execution_s(run->w, env) - scenario.env[env].stage[0].work / 8;
+    tear_down(NULL);
+    return lost;
+}
+
+static void a_job_pays_for_saving_and_a_queue_for_what_it_kills(void **unused)
+{
+    (void)unused;
+    assert_in_range(lost_s(FULL_HOST, PW_TURNS, 1), 20 + 2 + 3, 35);
+    assert_in_range(lost_s(FULL_HOST "quick\n", PW_TURNS, 1), 20 + 2 + 3, 35);
+    assert_in_range(lost_s(FULL_HOST, PW_TURNS, 0), 3 + 22 + 106 + 21, 170);
+    assert_in_range(lost_s(FULL_HOST "quick\n", PW_TURNS, 0), 3 + 22 + 106 + 21, 170);
+    assert_int_equal(lost_s(FULL_HOST, PW_QUEUE_SUSPEND, 1), 721 + 1);
+    assert_int_equal(lost_s(FULL_HOST, PW_QUEUE_REQUEUE, 1), 1);
+    assert_int_equal(lost_s(FULL_HOST, PW_QUEUE_REQUEUE, 0), 180 + 101 + 1);
+}
+
+/* Its 12 GiB take the link for 10 s. */
+static void a_start_on_another_host_pays_for_the_copy(void **unused)
+{
+    const char *text = SITES("") "run 1h\nplace\nquick\nlink 10Gb/s\n"
+                                 "environment first in home guests 1 vcpus 8 start 20s run-time 9m "
+                                 "saved 2GB on 1 data 10GB\nstage first for 500s\n"
+                                 "environment next in home guests 1 vcpus 8 start 60s run-time 1h "
+                                 "saved 2GB on 1 data 10GB\nstage next for 500s\n";
+
+    (void)unused;
+    assert_in_range(lost_s(text, PW_TURNS, 0), 0, 3);
+    assert_in_range(lost_s(text, PW_TURNS, 1), 10 + 1, 15);
 }
 
 int main(void)
@@ -243,7 +292,9 @@ int main(void)
         cmocka_unit_test_teardown(a_displaced_job_returns_to_a_full_home, tear_down),
         cmocka_unit_test_teardown(a_displaced_job_returns_over_a_slow_link, tear_down),
         cmocka_unit_test_teardown(a_displaced_job_goes_on_without_a_cooldown, tear_down),
-        cmocka_unit_test(only_turns_let_a_short_job_pass_one_that_runs),
+        cmocka_unit_test(only_preemption_lets_a_short_job_pass_one_that_runs),
+        cmocka_unit_test(a_job_pays_for_saving_and_a_queue_for_what_it_kills),
+        cmocka_unit_test(a_start_on_another_host_pays_for_the_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
