@@ -425,7 +425,7 @@ void gossip_on_digest(struct gossip *g, uint32_t from, struct gossip_cur *c)
         const uint8_t *tag = gossip_get(c, 1 + GOSSIP_PREFIX);
         uint64_t version = gossip_get_u64(c);
         uint16_t check = gossip_get_u16(c);
-        uint32_t i = gossip_idmap_find(&g->store.map, tag);
+        uint32_t i = idmap_find(&g->store.map, tag);
         const struct gossip_entry *e = i == GOSSIP_NONE ? NULL : &g->store.e[i];
 
         if (!e && !version)
@@ -451,7 +451,7 @@ void gossip_on_want(struct gossip *g, uint32_t from, struct gossip_cur *c)
         c->bad = true;
     for (unsigned k = 0; k < n && !c->bad; k++) {
         const uint8_t *tag = gossip_get(c, 1 + GOSSIP_PREFIX);
-        uint32_t i = tag ? gossip_idmap_find(&g->store.map, tag) : GOSSIP_NONE;
+        uint32_t i = tag ? idmap_find(&g->store.map, tag) : GOSSIP_NONE;
 
         if (i != GOSSIP_NONE)
             (void)values_add(&v, i);

@@ -3,9 +3,11 @@
 #define GOSSIP_INTERNAL_H
 
 #include "gossip/codec.h"
-#include "gossip/idmap.h"
+#include "peer/base/index/idmap.h"
 #include "gossip/suspicion.h"
 #include "peer/base/err.h"
+
+#define GOSSIP_NONE IDMAP_NONE /* in place of an index */
 
 #define GOSSIP_SENDS_MAX  4096 /* datagrams that may wait */
 #define GOSSIP_SEEDS_MAX  256
@@ -110,7 +112,7 @@ struct gossip_store {
     unsigned slices, wanted;
     size_t owed; /* bytes of records that were sent, and that summaries have yet to make up for */
     vi_time lacking; /* this peer asks for slices until then, because it lacked a record */
-    struct gossip_idmap map;
+    struct idmap map;
     uint32_t counter;   /* counts our own summaries in this incarnation */
     uint8_t extra_kind; /* see extras.h; 0: there is none */
 };
@@ -135,8 +137,8 @@ struct gossip {
     struct gossip_slot *m;
     uint32_t n, cap, free_head; /* free slots are linked by `next` */
     uint32_t members;
-    struct gossip_idmap map; /* found by the first GOSSIP_PREFIX bytes of the id */
-    uint32_t *order;         /* the other members that are alive or suspected, shuffled */
+    struct idmap map; /* found by the first GOSSIP_PREFIX bytes of the id */
+    uint32_t *order;  /* the other members that are alive or suspected, shuffled */
     uint32_t norder, order_cap, next_probe;
     uint32_t *suspects;
     uint32_t nsuspects, suspects_cap;

@@ -15,7 +15,7 @@ static const void *member_key(const void *arg, uint32_t i)
 
 uint32_t gossip_find_prefix(const struct gossip *g, const uint8_t prefix[GOSSIP_PREFIX])
 {
-    return gossip_idmap_find(&g->map, prefix);
+    return idmap_find(&g->map, prefix);
 }
 
 uint32_t gossip_find(const struct gossip *g, const struct vi_id *id)
@@ -328,7 +328,7 @@ uint32_t gossip_member_add(struct gossip *g, struct gossip_word *word, enum goss
                               .rumour = GOSSIP_NONE,
                               .part = get_be16(word->st.id.b),
                               .state = (uint8_t)state};
-    if (gossip_idmap_add(&g->map, i)) {
+    if (idmap_add(&g->map, i)) {
         g->count.no_memory++;
         gossip_word_free(word);
         give_place(g, i);
@@ -363,7 +363,7 @@ void gossip_member_remove(struct gossip *g, uint32_t i)
     gossip_unrumour(g, i);
     gossip_store_drop_summary(g, gossip_id(m));
     gossip_store_drop_own(g, gossip_id(m));
-    gossip_idmap_remove(&g->map, i);
+    idmap_remove(&g->map, i);
     g->ndead -= m->state == GOSSIP_DEAD;
     g->members--;
     gossip_word_free(m->word);
@@ -372,7 +372,7 @@ void gossip_member_remove(struct gossip *g, uint32_t i)
 
 void gossip_members_init(struct gossip *g)
 {
-    gossip_idmap_init(&g->map, GOSSIP_PREFIX, member_key, g);
+    idmap_init(&g->map, GOSSIP_PREFIX, member_key, g);
     g->free_head = GOSSIP_NONE;
     gossip_rumours_init(g);
 }
@@ -388,5 +388,5 @@ void gossip_members_free(struct gossip *g)
     free(g->suspects);
     free(g->rumour);
     free(g->relay);
-    gossip_idmap_free(&g->map);
+    idmap_free(&g->map);
 }

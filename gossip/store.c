@@ -24,7 +24,7 @@ void gossip_store_init(struct gossip *g)
     struct gossip_store *s = &g->store;
 
     s->free_head = s->newest = s->oldest = GOSSIP_NONE;
-    gossip_idmap_init(&s->map, sizeof s->e->tag, entry_key, g);
+    idmap_init(&s->map, sizeof s->e->tag, entry_key, g);
 }
 
 void gossip_store_free(struct gossip *g)
@@ -33,7 +33,7 @@ void gossip_store_free(struct gossip *g)
         if (g->store.e[i].used)
             free(g->store.e[i].bytes);
     free(g->store.e);
-    gossip_idmap_free(&g->store.map);
+    idmap_free(&g->store.map);
 }
 
 static void make_tag(uint8_t tag[1 + GOSSIP_PREFIX], uint8_t kind, const struct vi_id *key)
@@ -47,7 +47,7 @@ uint32_t gossip_store_find(const struct gossip *g, uint8_t kind, const struct vi
     uint8_t tag[1 + GOSSIP_PREFIX];
 
     make_tag(tag, kind, key);
-    return gossip_idmap_find(&g->store.map, tag);
+    return idmap_find(&g->store.map, tag);
 }
 
 static void unlink_entry(struct gossip_store *s, uint32_t i)
@@ -82,7 +82,7 @@ static void drop(struct gossip *g, uint32_t i)
     struct gossip_store *s = &g->store;
 
     unlink_entry(s, i);
-    gossip_idmap_remove(&s->map, i);
+    idmap_remove(&s->map, i);
     if (s->e[i].kind)
         s->records--;
     else
@@ -238,7 +238,7 @@ static int add(struct gossip *g, const struct gossip_entry *in, uint8_t *bytes)
     g->store.e[i] = *in;
     g->store.e[i].used = true;
     g->store.e[i].bytes = bytes;
-    if (gossip_idmap_add(&g->store.map, i)) {
+    if (idmap_add(&g->store.map, i)) {
         g->store.e[i] = (struct gossip_entry){.next = g->store.free_head};
         g->store.free_head = i;
         return VI_ENOMEM;

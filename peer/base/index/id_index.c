@@ -3,61 +3,58 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/assert.h"
+#include "peer/base/index/idmap.h"
 
-static unsigned chain_of(const struct vi_id *id)
+static const void *id_at(const void *index, uint32_t place)
 {
-    return (unsigned)(vi_id_bucket(id) % ID_INDEX_PLACES);
+    return ((const struct id_index *)index)->id[place].b;
+}
+
+static struct idmap map_of(const struct id_index *x)
+{
+    return (struct idmap){(uint32_t *)x->slot, ARRAY_SIZE(x->slot) - 1, .key_len = VI_ID_SIZE,
+                          .arg = x, .key = id_at};
 }
 
 void id_index_clear(struct id_index *x)
 {
-    memset(x->first, 0, sizeof x->first);
-}
-
-/* The link that leads to the place, or would if that were in the chain of its id. */
-static uint16_t *link_to(struct id_index *x, unsigned place)
-{
-    uint16_t *link = &x->first[chain_of(&x->place[place].id)];
-
-    while (*link && *link - 1u < place)
-        link = &x->place[*link - 1].next;
-    return link;
+    memset(x->slot, 0, sizeof x->slot);
 }
 
 void id_index_drop(struct id_index *x, unsigned place)
 {
-    VI_ASSERT(place < ID_INDEX_PLACES);
-    uint16_t *link = link_to(x, place);
+    struct idmap map = map_of(x);
 
-    if (*link == place + 1)
-        *link = x->place[place].next;
+    VI_ASSERT(place < ID_INDEX_PLACES);
+    idmap_remove(&map, place);
 }
 
 void id_index_put(struct id_index *x, unsigned place, const struct vi_id *id)
 {
-    id_index_drop(x, place);
-    x->place[place].id = *id;
+    struct idmap map = map_of(x);
 
-    uint16_t *link = link_to(x, place);
-    x->place[place].next = *link;
-    *link = (uint16_t)(place + 1);
+    id_index_drop(x, place);
+    x->id[place] = *id;
+    idmap_enter(&map, place);
 }
 
-static unsigned search(const struct id_index *x, unsigned link, const struct vi_id *id)
+static unsigned search(const struct id_index *x, const struct vi_id *id, unsigned least)
 {
-    while (link && !vi_id_equal(&x->place[link - 1].id, id))
-        link = x->place[link - 1].next;
-    return link ? link - 1 : ID_INDEX_NONE;
+    const struct idmap map = map_of(x);
+    uint32_t place = idmap_find_from(&map, id->b, least);
+
+    return place == IDMAP_NONE ? ID_INDEX_NONE : place;
 }
 
 unsigned id_index_find(const struct id_index *x, const struct vi_id *id)
 {
-    return search(x, x->first[chain_of(id)], id);
+    return search(x, id, 0);
 }
 
 unsigned id_index_next(const struct id_index *x, unsigned place)
 {
     VI_ASSERT(place < ID_INDEX_PLACES);
-    return search(x, x->place[place].next, &x->place[place].id);
+    return search(x, &x->id[place], place + 1);
 }

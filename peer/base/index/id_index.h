@@ -10,13 +10,10 @@
 #define ID_INDEX_PLACES 2048
 #define ID_INDEX_NONE   ID_INDEX_PLACES
 
-/* Places with the same hash form a chain, in ascending order. A link is a place plus one, or 0. */
+/* An idmap.h of a fixed size, which has its own copy of the ids, and so needs no allocation. */
 struct id_index {
-    uint16_t first[ID_INDEX_PLACES];
-    struct {
-        struct vi_id id;
-        uint16_t next;
-    } place[ID_INDEX_PLACES];
+    uint32_t slot[2 * ID_INDEX_PLACES];
+    struct vi_id id[ID_INDEX_PLACES];
 };
 
 void id_index_clear(struct id_index *x);

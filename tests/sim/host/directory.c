@@ -18,7 +18,7 @@ void directory_open(struct directory *all, uint64_t seed, unsigned n, size_t id_
     if (sodium_init() < 0)
         abort();
     all->of = zeroed(n, sizeof *all->of);
-    gossip_idmap_init(&all->by_id, id_bytes, id_of, all->of);
+    idmap_init(&all->by_id, id_bytes, id_of, all->of);
 
     for (unsigned k = 0; k < n; k++) {
         struct directory_entry *who = &all->of[k];
@@ -29,20 +29,20 @@ void directory_open(struct directory *all, uint64_t seed, unsigned n, size_t id_
         crypto_sign_seed_keypair(who->pk, who->sk, key_seed);
         cert_peer_id(&who->id, who->pk);
         vi_rng_seed(&who->rng, seed * 1000003 + k);
-        if (gossip_idmap_add(&all->by_id, k))
+        if (idmap_add(&all->by_id, k))
             abort();
     }
 }
 
 void directory_close(struct directory *all)
 {
-    gossip_idmap_free(&all->by_id);
+    idmap_free(&all->by_id);
     free(all->of);
 }
 
 unsigned directory_find(const struct directory *all, const struct vi_id *id)
 {
-    return gossip_idmap_find(&all->by_id, id->b);
+    return idmap_find(&all->by_id, id->b);
 }
 
 struct vi_id numbered_id(uint8_t kind, unsigned n)

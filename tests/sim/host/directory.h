@@ -2,11 +2,11 @@
 #ifndef TESTS_SIM_DIRECTORY_H
 #define TESTS_SIM_DIRECTORY_H
 
-#include "gossip/idmap.h"
+#include "peer/base/index/idmap.h"
 #include "peer/base/id.h"
 #include "peer/base/rng.h"
 
-#define NOBODY GOSSIP_NONE /* in place of a number */
+#define NOBODY IDMAP_NONE /* in place of a number */
 
 /* It outlives the host's crashes. */
 struct directory_entry {
@@ -18,7 +18,7 @@ struct directory_entry {
 
 struct directory {
     struct directory_entry *of;
-    struct gossip_idmap by_id;
+    struct idmap by_id;
 };
 
 /* Draws n identities from the seed. The first `id_bytes` of an id tell whose it is. */

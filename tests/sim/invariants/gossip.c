@@ -197,7 +197,7 @@ static bool entries_are_listed_once(const struct gossip *g)
 
     for (uint32_t i = s->newest; i != GOSSIP_NONE; i = s->e[i].next) {
         if (!s->e[i].used || s->e[i].prev != before || records + summaries >= s->n ||
-            gossip_idmap_find(&s->map, s->e[i].tag) != i || (s->e[i].kind && summaries))
+            idmap_find(&s->map, s->e[i].tag) != i || (s->e[i].kind && summaries))
             return false;
         of_origins[s->e[i].origin.b[0]] += s->e[i].kind != 0;
         records += s->e[i].kind != 0;

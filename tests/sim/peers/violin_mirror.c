@@ -62,8 +62,8 @@ void vn_mirror_shift(const struct violin *v, uint8_t *data, size_t len, unsigned
 
         if (!(v->id_filter[bit / 8] >> bit % 8 & 1))
             continue;
-        n = gossip_idmap_find(&v->site.directory.by_id, data + at);
-        if (n == GOSSIP_NONE)
+        n = idmap_find(&v->site.directory.by_id, data + at);
+        if (n == IDMAP_NONE)
             continue;
         layer = by == VN_TO_WHOLE ? 0 : vn_layer_of(v, n, data + at) + by;
         data[at + VN_ID_SHARED] = vn_image(v, n, layer).b[VN_ID_SHARED];

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "gossip/codec.h"
-#include "gossip/idmap.h"
+#include "peer/base/index/idmap.h"
 #include "gossip/suspicion.h"
 #include "peer/base/rng.h"
 #include "tests/unit/unit.h"
@@ -85,28 +85,28 @@ static const void *key_at(const void *arg, uint32_t index)
 static void table_of_ids(void **state)
 {
     static bool in[KEYS];
-    struct gossip_idmap m;
+    struct idmap m;
     struct vi_rng rng;
     uint64_t other = 0x1234;
     (void)state;
     vi_rng_seed(&rng, 11);
     for (unsigned i = 0; i < KEYS; i++)
         keys[i] = vi_rng_u64(&rng) | 1U << 20;
-    gossip_idmap_init(&m, sizeof keys[0], key_at, keys);
-    assert_int_equal(gossip_idmap_find(&m, &keys[0]), GOSSIP_NONE);
+    idmap_init(&m, sizeof keys[0], key_at, keys);
+    assert_int_equal(idmap_find(&m, &keys[0]), IDMAP_NONE);
     for (unsigned turn = 0; turn < 60000; turn++) {
         uint32_t i = (uint32_t)vi_rng_below(&rng, KEYS);
         if (in[i])
-            gossip_idmap_remove(&m, i);
+            idmap_remove(&m, i);
         else
-            assert_int_equal(gossip_idmap_add(&m, i), 0);
+            assert_int_equal(idmap_add(&m, i), 0);
         in[i] = !in[i];
         if (turn % 1000 == 0)
             for (uint32_t k = 0; k < KEYS; k++)
-                assert_int_equal(gossip_idmap_find(&m, &keys[k]), in[k] ? k : GOSSIP_NONE);
+                assert_int_equal(idmap_find(&m, &keys[k]), in[k] ? k : IDMAP_NONE);
     }
-    assert_int_equal(gossip_idmap_find(&m, &other), GOSSIP_NONE);
-    gossip_idmap_free(&m);
+    assert_int_equal(idmap_find(&m, &other), IDMAP_NONE);
+    idmap_free(&m);
 }
 
 /* ---- items ---- */

@@ -1,5 +1,5 @@
 /* A hash table from a key to an index. See idmap.h. */
-#include "gossip/idmap.h"
+#include "peer/base/index/idmap.h"
 
 #include <stdlib.h>
 
@@ -8,27 +8,27 @@
 
 #include <string.h>
 
-void gossip_idmap_init(struct gossip_idmap *m, size_t key_len,
-                       const void *(*key)(const void *arg, uint32_t index), const void *arg)
+void idmap_init(struct idmap *m, size_t key_len,
+                const void *(*key)(const void *arg, uint32_t index), const void *arg)
 {
-    *m = (struct gossip_idmap){.key_len = key_len, .arg = arg, .key = key};
+    *m = (struct idmap){.key_len = key_len, .arg = arg, .key = key};
 }
 
-void gossip_idmap_free(struct gossip_idmap *m)
+void idmap_free(struct idmap *m)
 {
     free(m->slot);
     m->slot = NULL;
     m->mask = m->used = 0;
 }
 
-#define INDEX GOSSIP_IDMAP_MOST
+#define INDEX IDMAP_MOST
 
-static uint64_t hash(const struct gossip_idmap *m, const void *key)
+static uint64_t hash(const struct idmap *m, const void *key)
 {
     return vi_bucket(key, m->key_len);
 }
 
-static uint32_t home(const struct gossip_idmap *m, uint64_t h)
+static uint32_t home(const struct idmap *m, uint64_t h)
 {
     return (uint32_t)h & m->mask;
 }
@@ -40,21 +40,29 @@ static uint32_t mark(uint64_t h)
     return (uint32_t)(h >> 56) << 24;
 }
 
-uint32_t gossip_idmap_find(const struct gossip_idmap *m, const void *key)
+uint32_t idmap_find_from(const struct idmap *m, const void *key, uint32_t least)
 {
-    uint64_t h;
-
+    uint32_t found = IDMAP_NONE;
     if (!m->slot)
-        return GOSSIP_NONE;
-    h = hash(m, key);
-    for (uint32_t i = home(m, h); m->slot[i]; i = (i + 1) & m->mask)
-        if ((m->slot[i] & ~INDEX) == mark(h) &&
-            !memcmp(m->key(m->arg, (m->slot[i] & INDEX) - 1), key, m->key_len))
-            return (m->slot[i] & INDEX) - 1;
-    return GOSSIP_NONE;
+        return found;
+
+    uint64_t h = hash(m, key);
+    for (uint32_t i = home(m, h); m->slot[i]; i = (i + 1) & m->mask) {
+        uint32_t index = (m->slot[i] & INDEX) - 1;
+
+        if ((m->slot[i] & ~INDEX) == mark(h) && index >= least && index < found &&
+            !memcmp(m->key(m->arg, index), key, m->key_len))
+            found = index;
+    }
+    return found;
 }
 
-static void place(struct gossip_idmap *m, uint32_t index)
+uint32_t idmap_find(const struct idmap *m, const void *key)
+{
+    return idmap_find_from(m, key, 0);
+}
+
+void idmap_enter(struct idmap *m, uint32_t index)
 {
     uint64_t h = hash(m, m->key(m->arg, index));
     uint32_t i = home(m, h);
@@ -64,7 +72,7 @@ static void place(struct gossip_idmap *m, uint32_t index)
     m->slot[i] = mark(h) | (index + 1);
 }
 
-static int grow(struct gossip_idmap *m)
+static int grow(struct idmap *m)
 {
     uint32_t *old = m->slot, n = old ? m->mask + 1 : 0, want = n ? 2 * n : 16;
     uint32_t *slot = calloc(want, sizeof *slot);
@@ -75,23 +83,23 @@ static int grow(struct gossip_idmap *m)
     m->mask = want - 1;
     for (uint32_t i = 0; i < n; i++)
         if (old[i])
-            place(m, (old[i] & INDEX) - 1);
+            idmap_enter(m, (old[i] & INDEX) - 1);
     free(old);
     return 0;
 }
 
-int gossip_idmap_add(struct gossip_idmap *m, uint32_t index)
+int idmap_add(struct idmap *m, uint32_t index)
 {
     if (!m->slot || m->used + 1 > (m->mask + 1) / 4 * 3)
         if (grow(m))
             return VI_ENOMEM;
-    place(m, index);
+    idmap_enter(m, index);
     m->used++;
     return 0;
 }
 
 /* Closes the gap, so that no marks of removed entries pile up (Knuth, vol. 3, 6.4, algorithm R). */
-void gossip_idmap_remove(struct gossip_idmap *m, uint32_t index)
+void idmap_remove(struct idmap *m, uint32_t index)
 {
     uint32_t i, j;
 
