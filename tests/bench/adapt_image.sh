@@ -11,12 +11,8 @@ cd "$1"
 [ ! -e has-systemd ] || exit 0
 echo "making the guests' image in $PWD"
 
-suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
-# shellcheck disable=SC2016 # apt expands it
-from=$(apt-get indextargets --format '$(REPO_URI)' "Codename: $suite" | sed -n 1p)
 rm -rf tree
-mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io \
-    --include=linux-image-cloud-amd64,zstd,procps,postgresql,systemd-sysv,dbus "$suite" tree ${from:+"$from"}
+/usr/bin/python3 -B "$here/../xen/images_debian.py" tree linux-image-cloud-amd64 zstd procps postgresql systemd-sysv dbus
 
 unshare --net --mount --ipc --pid --fork chroot tree env LC_ALL=C sh -e <<'END'
 mount -t proc proc /proc

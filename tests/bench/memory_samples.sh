@@ -34,19 +34,12 @@ shift
 qemu=
 trap '[ -z "$qemu" ] || kill -KILL "$qemu" 2>/dev/null' EXIT
 
-# Without lists of this suite it prints nothing, and mmdebstrap takes Debian's own mirror.
-mirror() {
-    # shellcheck disable=SC2016 # apt expands it
-    apt-get indextargets --format '$(REPO_URI)' "Codename: $suite" | sed -n 1p
-}
-
 make_image() {
-    local image=$1 server=$2 from=${MIRROR:-$(mirror)}
+    local image=$1 server=$2
     echo "making the samples' image in $PWD"
     rm -rf tree
-    nice mmdebstrap --quiet --variant=minbase \
-        --include=systemd-sysv,udev,dbus,linux-image-cloud-amd64,zstd,python3,"$server" \
-        "$suite" tree ${from:+"$from"}
+    SUITE=$suite nice /usr/bin/python3 -B "$here/../xen/images_debian.py" tree \
+        systemd-sysv udev dbus linux-image-cloud-amd64 zstd python3 "$server"
     cp "$here/memory_samples_guest.py" tree/usr/local/bin/samples.py
     cat >tree/etc/systemd/system/samples.service <<'END'
 [Unit]

@@ -4,16 +4,13 @@ The base system is made once below the given folder. Each machine writes over it
 import atexit, os, shutil, signal, subprocess, sys, tempfile, time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "net"))
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "xen"))
+from images_debian import install_system, machine
 from lab import run, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 # Beside what mmdebstrap calls the smallest system.
 PACKAGES = "systemd,systemd-sysv,dbus,iproute2,procps"
-
-
-def suite():
-    with open("/etc/os-release") as f:
-        return next(l.split("=")[1].strip().strip('"') for l in f if l.startswith("VERSION_CODENAME="))
 
 
 def base(folder, debs, others=()):
@@ -23,8 +20,7 @@ def base(folder, debs, others=()):
     if not os.path.exists(root + ".made"):
         shutil.rmtree(root, ignore_errors=True)
         os.makedirs(folder, exist_ok=True)
-        sources = [os.path.join(d, f) for d, _, files in os.walk("/etc/apt") for f in files if f.endswith((".list", ".sources"))]
-        run("mmdebstrap", "--variant=minbase", f"--include={PACKAGES}", "--skip=cleanup/apt", suite(), root, *sources)
+        install_system(root, machine(), PACKAGES.split(","), "--quiet", "--skip=cleanup/apt")
         os.unlink(os.path.join(root, "etc", "hostname"))  # of this machine; each has its own name
         open(root + ".made", "w").close()
     needed = os.path.join(root, "root", "debs")

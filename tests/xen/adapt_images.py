@@ -4,7 +4,7 @@ import glob
 import os
 import shutil
 
-from images_debian import KEYS, NAMES, ROOT, Debian, sh
+from images_debian import ROOT, Debian, install_system, sh
 from saved import SHARE
 
 LIB = "/usr/lib/x86_64-linux-gnu"
@@ -76,9 +76,8 @@ def bootstrap(images, name, variant, packages):
     if not os.path.exists(done) or sh("cat", done).split() != packages:
         shutil.rmtree(debian.dir)
         os.makedirs(debian.dir)
-        sh("mmdebstrap", "--quiet", "--variant=" + variant, "--include=" + ",".join(packages), "--keyring=" + KEYS,
-           "--dpkgopt=force-unsafe-io", "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr", NAMES[debian.release],
-           debian.pkgs, "-", input=debian.sources().replace(f"[signed-by={KEYS}] ", ""))
+        install_system(debian.pkgs, debian.release, packages, "--quiet",
+                       "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr", variant=variant)
         debian.script(debian.dir, "packages", " ".join(packages))
     return debian
 

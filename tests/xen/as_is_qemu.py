@@ -5,7 +5,7 @@ package with Nettle, once, with the compiler of the unpacked packages."""
 import os
 import shutil
 
-from images_debian import sh
+from images_debian import sh, sources
 
 PACKAGES = """bzip2 dash diffutils dpkg-dev findutils gcc grep libc6-dev libfdt-dev libglib2.0-dev libpixman-1-dev
 libxen-dev make mawk meson nettle-dev pkgconf sed""".split()
@@ -23,9 +23,9 @@ def build(debian, program):
     work = debian.pkgs + "/qemu"
     shutil.rmtree(work, ignore_errors=True)
     os.makedirs(work)
-    sources = debian.sources()
+    lines = sources(debian.release)
     with open(debian.path("apt", "sources.list"), "w") as f:
-        f.write(sources + sources.replace("deb [", "deb-src ["))
+        f.write(lines + lines.replace("deb [", "deb-src ["))
     debian.apt("update")
     debian.apt("source", "--download-only", "qemu", cwd=work)
 

@@ -8,11 +8,10 @@ import hashlib
 import os
 import shutil
 import struct
-import subprocess
 import sys
 
 from images import FEW_TICKS, SAME_ADDRESSES
-from images_debian import KEYS, NAMES, ROOT, Debian, sh
+from images_debian import NAMES, ROOT, Debian, install_system, sh
 
 RELEASE = 13
 # Debian lists the packages of all its images together. These are only in images for other clouds and for real machines.
@@ -77,11 +76,8 @@ def published_packages(debian):
 
 
 def install(debian, root, more):
-    sources = debian.sources().replace(f"[signed-by={KEYS}] ", "")
-    subprocess.run(["mmdebstrap", "--variant=minbase", "--include=" + ",".join(published_packages(debian) + more),
-                    "--keyring=" + KEYS, "--dpkgopt=force-unsafe-io",
-                    *(f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in ("doc", "locale", "man/*")),
-                    NAMES[debian.release], root, "-"], input=sources, text=True, check=True)
+    install_system(root, debian.release, published_packages(debian) + more,
+                   *(f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in ("doc", "locale", "man/*")))
 
 
 def configure(root):

@@ -1,7 +1,9 @@
 """images_debian.py: a release of Debian, downloaded and unpacked but not installed, and what is taken out of it.
 
 Packages come from where this machine has its own, with the other release's name. A host of another release than this
-machine's needs a violin that is linked with its libraries: `make` builds it there, with that release's compiler."""
+machine's needs a violin that is linked with its libraries: `make` builds it there, with that release's compiler.
+
+`images_debian.py FOLDER PACKAGE…` installs a system instead. SUITE and MIRROR override this machine's."""
 import glob, gzip, lzma, os, platform, re, shutil, struct, subprocess, sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -32,6 +34,24 @@ def build_packages():
         return f.read().split("# build\n")[1].split("#")[0].split()
 
 
+def sources(release):
+    """apt's lines for this release, as the machine has them for its own."""
+    def known():
+        said = sh("apt-get", "indextargets", "--format", "$(ORIGIN) $(REPO_URI) $(CODENAME) $(COMPONENT)", "Created-By: Packages")
+        return re.findall(r"^Debian (\S+) [a-z]+(\S*) (\S+)$", said, re.M)
+    found = known()
+    if not found:
+        sh("apt-get", "update", "-q")
+        found = known()
+    return "".join(f"deb [signed-by={KEYS}] {uri} {NAMES[release]}{part} {component}\n" for uri, part, component in found)
+
+
+def install_system(root, release, packages, *options, variant="minbase", mirror=None):
+    """Installs a Debian with these packages into the folder `root`. `options` go to mmdebstrap."""
+    sh("mmdebstrap", "--variant=" + variant, "--include=" + ",".join(packages), "--keyring=" + KEYS, "--dpkgopt=force-unsafe-io",
+       *options, NAMES[release], root, mirror or "-", input="" if mirror else sources(release).replace(f"[signed-by={KEYS}] ", ""))
+
+
 class Debian:
     def __init__(self, folder, release, more=()):
         """more: packages beside those that every lab needs."""
@@ -45,17 +65,6 @@ class Debian:
 
     # ---- packages ----
 
-    def sources(self):
-        """apt's lines for this release, as the machine has them for its own."""
-        def known():
-            said = sh("apt-get", "indextargets", "--format", "$(ORIGIN) $(REPO_URI) $(CODENAME) $(COMPONENT)", "Created-By: Packages")
-            return re.findall(r"^Debian (\S+) [a-z]+(\S*) (\S+)$", said, re.M)
-        found = known()
-        if not found:
-            sh("apt-get", "update", "-q")
-            found = known()
-        return "".join(f"deb [signed-by={KEYS}] {uri} {NAMES[self.release]}{part} {component}\n" for uri, part, component in found)
-
     def apt(self, *words, cwd=None):
         """apt-get, as if nothing were installed: it finds all that the packages depend on."""
         options = {"Dir::State": "apt", "Dir::State::status": "apt/status", "Dir::Cache": "apt", "Dir::Cache::archives": "debs",
@@ -66,7 +75,7 @@ class Debian:
     def update(self):
         """Fetches the release's lists of packages."""
         os.makedirs(self.path("apt/lists/partial"), exist_ok=True)
-        for name, text in (("status", ""), ("sources.list", self.sources())):
+        for name, text in (("status", ""), ("sources.list", sources(self.release))):
             with open(self.path("apt", name), "w") as f:
                 f.write(text)
         self.apt("update")
@@ -193,3 +202,9 @@ class Debian:
         with open(out + ".new", "wb") as f:
             subprocess.run(["cpio", "-o", "-H", "newc", "--quiet"], input=names.encode(), stdout=f, cwd=root, check=True)
         os.replace(out + ".new", out)
+
+
+if __name__ == "__main__":
+    suite = os.environ.get("SUITE")
+    install_system(sys.argv[1], {name: n for n, name in NAMES.items()}[suite] if suite else machine(), sys.argv[2:], "--quiet",
+                   mirror=os.environ.get("MIRROR"))
