@@ -1,5 +1,5 @@
 /* Network and disk load: whether this host's uplink or disk is saturated, which guest leaves for
- * that, and which hosts can take its traffic. README.md has the rules. */
+ * that, and which hosts can take its traffic. rules.md has the rules. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
