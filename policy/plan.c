@@ -8,7 +8,7 @@
 #include "policy/host/host.h"
 #include "policy/place/served.h"
 
-#define AT_ONCE 2 /* guests that leave a host in one evaluation, as in drain.c */
+#define USUAL_DEPARTURES 2 /* of a host that doesn't tell its own number */
 
 /* ---- hosts as the policy sees them ---- */
 
@@ -93,11 +93,12 @@ static const char *kept_here(const struct policy *p, const struct policy_plan *p
     return rule ? policy_rule_text(rule, text) : NULL;
 }
 
-/* The guests that one evaluation of a drained host sends away. They arrive before the next. */
+/* The guests that one evaluation of a drained host sends away, at most one to each host. They
+ * arrive before the next. */
 struct departures {
     unsigned n;
-    struct plan_guest *guest[AT_ONCE];
-    unsigned to[AT_ONCE];
+    struct plan_guest *guest[PLAN_HOSTS];
+    unsigned to[PLAN_HOSTS];
 };
 
 /* Chooses another host as a drain does. `sent` is NULL if the guest's host isn't drained. */
@@ -292,9 +293,10 @@ static bool evaluate(const struct policy *p, struct policy_plan *plan, unsigned 
 {
     bool seen[PLAN_GUESTS] = {false};
     struct departures sent = {0};
+    unsigned told = plan->host[host].departures_most, most = told ? told : USUAL_DEPARTURES;
     struct plan_guest *g;
 
-    while (sent.n < AT_ONCE && (g = largest(plan, host, seen))) {
+    while (sent.n < most && sent.n < PLAN_HOSTS && (g = largest(plan, host, seen))) {
         char text[POLICY_RULE_TEXT];
         const char *kept = kept_here(p, plan, g, text);
 
@@ -349,8 +351,6 @@ static unsigned bins_of(const struct policy *p, const struct policy_plan *plan,
             continue;
         memset(b, 0, sizeof *b);
         b->is = after_moves(h);
-        b->free_pct =
-            h->is.load.capacity_pct > h->pct_after ? h->is.load.capacity_pct - h->pct_after : 0;
         b->arrivals = ENVMOVE_GUESTS;
         for (unsigned k = 0; k < plan->n_guests && b->n < ENVMOVE_SEEN; k++) {
             const struct plan_guest *g = &plan->guest[k];
@@ -403,6 +403,15 @@ static bool allowed(const struct policy *p, struct policy_plan *plan,
     return all;
 }
 
+/* Returns whether the host wouldn't take the guest even if other guests made room. */
+static bool is_excluded(struct place_guest asks, const struct place_host *h)
+{
+    asks.kb = 0;
+    asks.crowds = true;
+    asks.rules.n = 0; /* envmove_plan() applies them to the places that it finds */
+    return place_is_lasting(place_filter(&asks, h).reason);
+}
+
 static void make_room(const struct policy *p, struct policy_plan *plan)
 {
     static struct envmove_bin bins[ENVMOVE_HOSTS];
@@ -410,7 +419,7 @@ static void make_room(const struct policy *p, struct policy_plan *plan)
     struct envmove_item items[ENVMOVE_GUESTS];
     struct plan_guest *of[ENVMOVE_GUESTS];
     struct policy_rules rules = rules_of(p, plan);
-    unsigned host_of[ENVMOVE_HOSTS], n = 0, n_bins;
+    unsigned host_of[ENVMOVE_HOSTS], n = 0, n_bins = bins_of(p, plan, bins, host_of);
     char why[ENVMOVE_WHY];
     for (unsigned i = 0; i < plan->n_guests; i++) {
         struct plan_guest *g = &plan->guest[i];
@@ -421,10 +430,13 @@ static void make_room(const struct policy *p, struct policy_plan *plan)
         if (n == ENVMOVE_GUESTS)
             return;
         of[n] = g;
-        /* A drain needs only memory for it. */
-        items[n++] = (struct envmove_item){.guest = g->uuid, .env = g->env, .kb = needs_of(g).kb};
+        items[n] = (struct envmove_item){g->uuid, g->env, needs_of(g).kb, .crowds = true};
+
+        const struct place_guest asks = describe(p, plan, g);
+        for (unsigned b = 0; b < n_bins; b++)
+            items[n].is_barred[b] = is_excluded(asks, &bins[b].is);
+        n++;
     }
-    n_bins = bins_of(p, plan, bins, host_of);
     if (n == 0 || n_bins == 0 ||
         envmove_plan(&found, bins, n_bins, items, n, 8, &rules, why, sizeof why) ||
         !allowed(p, plan, &found, of, n, host_of))

@@ -44,11 +44,12 @@ struct plan_guest {
 
 struct plan_host {
     struct place_host is;
-    bool known;       /* the host has answered; otherwise it accepts no guests and keeps its own */
-    bool without;     /* the question is what happens without this host */
-    double pct_after; /* CPU that its guests want */
-    int64_t free_after_kb;  /* < 0: the host is short */
-    uint64_t disk_after_kb; /* used by the planner */
+    bool known;   /* the host has answered; otherwise it accepts no guests and keeps its own */
+    bool without; /* the question is what happens without this host */
+    unsigned departures_most; /* see policy_departures_most(); 0: not known */
+    double pct_after;         /* CPU that its guests want */
+    int64_t free_after_kb;    /* < 0: the host is short */
+    uint64_t disk_after_kb;   /* used by the planner */
     unsigned guests_after;
 };
 

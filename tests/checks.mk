@@ -20,7 +20,7 @@ NET_SLOW := $(patsubst %,tests/net/test_%.py, \
     isolation keys large leftovers locks made_abroad manual many nat off offers omissions one_guest operations own_file owners \
     protect_changes protect_off protected_originals quota rates record recovery release repeated replicas restarts retire rules same_env second_site \
     selftest sequences shared shutdown_order sleep snapshots_failover spread stalls start_order threads transient turns undecided \
-    verdict verify vlans whole years)
+    verdict verify vlans whole years unsuited)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
@@ -185,7 +185,7 @@ check-shared: need-disk-faults $(BUILD)/tests/shared_probe
 
 # Broken variants of handover, environment moves and the budget that the simulators must catch; many minutes.
 .PHONY: mutants
-mutants: need $(SIMS)
+mutants: need $(SIMS) $(BUILD)/unit/policy/place/test_agreement
 	$(Q)BUILD=$(abspath $(BUILD)) PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 mutants "$(PYTHON) tests/sim/mutants.py"
 
 # What takes hours: many more seeds, long fuzzing, real Xen again and again.

@@ -147,6 +147,7 @@ struct hv_guest {
     /* How many CPUs its operator lets its most confined vCPU use. 0: all, or it was never busy. */
     uint32_t cpus;
     bool has_whole_pool; /* those are its CPU pool's, and no affinity narrows them */
+    bool in_other_pool;  /* its CPU pool isn't the one that gets new guests */
     /* The memory and the weight that its operator gave it: by its configuration, or later with
      * `xl`. set_memory and set_sched don't change them. */
     uint64_t own_kb;

@@ -4,6 +4,7 @@
 #define PEER_BASE_PHRASES_H
 
 #define PHRASE_IMAGE_FETCHED    "is being fetched"
+#define PHRASE_IMAGE_LACKING    "isn't here and can't be fetched"
 #define PHRASE_ENV_UNKNOWN      "isn't known there yet"
 #define PHRASE_DISKS_COPIED     "are being copied"
 #define PHRASE_MIGRATES         "it migrates,"

@@ -54,9 +54,10 @@ static bool fits(const struct envmoves *s, const struct envmove_look *k,
     bool is_job = need->busy_pct > 0 || all_pct > need->pct;
 
     for (const struct envmove_seen *h = k->seen; h < k->seen + k->n_hosts; h++) {
-        bool wants_cores = is_job && h->cores.own_pct < h->cores.all_pct && pct <= h->cores.own_pct;
-        double usable_pct = wants_cores ? h->cores.own_pct : h->capacity_pct;
-        double room_pct = h->free_pct + served_limit_pct(usable_pct) - h->capacity_pct;
+        const struct served_cores cores = served_cores_of(&h->load);
+        bool wants_cores = is_job && cores.own_pct < cores.all_pct && pct <= cores.own_pct;
+        double usable_pct = wants_cores ? cores.own_pct : h->load.capacity_pct;
+        double room_pct = h->free_pct + served_limit_pct(usable_pct) - h->load.capacity_pct;
 
         places += fmax(floor(fmin((double)h->free_kb / kb, room_pct / pct)), 0);
         free_kb += (double)h->free_kb;
@@ -116,8 +117,8 @@ static double served_at_home(const struct envmove_look *k, const struct envmove_
 
     for (const struct envmove_seen *h = k->seen; h < k->seen + k->n_hosts; h++) {
         places += fmax(floor((double)h->free_kb / kb), 0);
-        capacity_pct += h->capacity_pct;
-        demand_pct += h->capacity_pct - h->free_pct - envmove_yielding_pct(h);
+        capacity_pct += h->load.capacity_pct;
+        demand_pct += h->load.capacity_pct - h->free_pct - envmove_yielding_pct(h);
     }
     return places >= need->guests ? served_part(capacity_pct, demand_pct) : 0;
 }

@@ -59,7 +59,7 @@ static void add(struct envmove_choice *c, const struct envmove_guest *g,
     l->busy_pct += g->busy_pct;
     c->visits |= g->visit.is;
     c->age = g->age > c->age ? g->age : c->age;
-    c->speed = served_slower(c->speed, h->speed);
+    c->speed = served_slower(c->speed, h->load.speed);
     c->sharing = fmin(c->sharing, envmove_sharing_with(h, 0));
 }
 
@@ -116,7 +116,9 @@ static double lack_of(const struct envmove_seen *h, enum resource r, double free
 {
     double lack = -free_of(h, r) - freed;
 
-    return lack > (r == CPU ? served_limit_pct(h->capacity_pct) - h->capacity_pct : 0) ? lack : 0;
+    return lack > (r == CPU ? served_limit_pct(h->load.capacity_pct) - h->load.capacity_pct : 0)
+               ? lack
+               : 0;
 }
 
 static double use_of(const struct envmove_guest *g, enum resource r)
@@ -189,7 +191,7 @@ static double memory_gain(struct hosts hosts, struct relief kb)
 {
     double total_kb = 0;
     for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++)
-        total_kb += (double)h->total_kb;
+        total_kb += (double)h->load.total_kb;
     return total_kb > 0 ? (kb.before - kb.after) / total_kb * hosts.n : 0;
 }
 
@@ -222,10 +224,10 @@ static double jobs_sped_up(const struct envmove_choice *all, unsigned n, const s
     for (unsigned i = 0; i < n; i++)
         after[i] = 1;
     for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++) {
-        double left_pct = h->capacity_pct - h->free_pct - freed_on(h, env, CPU);
+        double left_pct = h->load.capacity_pct - h->free_pct - freed_on(h, env, CPU);
         double yielding_pct = yielding_without(h, env);
-        double own = served_part(h->capacity_pct, left_pct - yielding_pct);
-        double visitors = served_leftover(h->capacity_pct, left_pct, yielding_pct, 0);
+        double own = served_part(h->load.capacity_pct, left_pct - yielding_pct);
+        double visitors = served_leftover(h->load.capacity_pct, left_pct, yielding_pct, 0);
 
         for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++) {
             double part = g->visit.is ? fmax(visitors, envmove_served(h, g)) : own;

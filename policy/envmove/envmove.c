@@ -72,20 +72,6 @@ void envmove_config_init(struct envmove_config *c)
     c->short_stale = 30 * VI_SEC;
 }
 
-void envmove_name_limit(const char *domain, const struct envmove_limits *limits,
-                        const struct envmove_limits *total, char *why, size_t cap)
-{
-    if (total->guests > limits->guests)
-        snprintf(why, cap, "%s allows %u guest(s), and would have %u", domain, limits->guests,
-                 total->guests);
-    else if (total->kb / 1024 > limits->kb / 1024 || total->pct <= limits->pct)
-        snprintf(why, cap, "%s allows %" PRIu64 " MiB of memory, and would have %" PRIu64, domain,
-                 limits->kb / 1024, total->kb / 1024);
-    else
-        snprintf(why, cap, "%s allows %.4g CPU(s), and would have %.4g", domain, limits->pct / 100,
-                 total->pct / 100);
-}
-
 /* ---- shared ---- */
 
 struct envmove_effect *envmove_push(struct envmoves *s, enum envmove_effect_kind kind)

@@ -26,6 +26,7 @@
 #include "peer/base/id.h"
 #include "peer/base/rng.h"
 #include "policy/host/host.h"
+#include "policy/place/domain.h"
 #include "policy/place/served.h"
 
 /* Most guests of one move. The policy leaves an environment with more; after an order they follow
@@ -56,16 +57,6 @@
 
 enum envmove_kin { ENVMOVE_STRANGER, ENVMOVE_OWN, ENVMOVE_FOREIGN };
 
-struct envmove_limits {
-    uint32_t guests;
-    uint64_t kb;
-    double pct;
-};
-
-/* Names the first limit that `total` passes, or else that of the CPUs. `domain` is the subject. */
-void envmove_name_limit(const char *domain, const struct envmove_limits *limits,
-                        const struct envmove_limits *total, char *why, size_t cap);
-
 /* What a failed trial of a migration is due to. The numbers are sent. */
 enum envmove_obstacle {
     ENVMOVE_OF_HOST,   /* the destination's disks, images or networks */
@@ -81,7 +72,7 @@ struct envmove_env {
     bool allowed;      /* it may have guests here */
     bool only_here;    /* no host of another domain takes part in it */
     /* For all guests here whose home domain is the same, together. Not used at home. */
-    struct envmove_limits limits;
+    struct place_limits limits;
 };
 
 struct envmove_guest {
@@ -112,17 +103,14 @@ struct envmove_guest {
 
 /* What a host tells about itself. */
 struct envmove_seen {
-    uint64_t total_kb; /* memory for guests */
-    double capacity_pct;
-    /* These two aren't sent: who has asked takes them from the host's summary. */
-    uint32_t speed;
-    struct served_cores cores;
+    /* Only `total_kb` and `capacity_pct` are sent. The asker takes the rest from the summary. */
+    struct policy_load load;
     /* What is left after all that its guests should have, and everything that is promised, leases
      * included. < 0: the host is short. */
     int64_t free_kb;
     double free_pct;
     /* what guests and leases of the home domain in question use here */
-    struct envmove_limits of_home;
+    struct place_limits of_home;
     char edited_name[ENVMOVE_NAME]; /* of a listed guest that is `edited` */
     unsigned more;                  /* how many guests it has beside those that it tells of */
     unsigned n;
@@ -332,7 +320,7 @@ void envmove_lease_disks(struct envmoves *s, const struct vi_id *guest, uint64_t
 uint64_t envmove_leased_sectors(const struct envmoves *s, const struct vi_id *but);
 /* Adds the leases of that home domain's guests that aren't here yet. */
 void envmove_lease_of_home(const struct envmoves *s, const struct vi_id *home,
-                           struct envmove_limits *add);
+                           struct place_limits *add);
 /* Is this guest in a move for which its host has given a grant? Then nothing else may migrate
  * it. */
 bool envmove_holds(const struct envmoves *s, const struct vi_id *guest);
@@ -421,7 +409,6 @@ bool envmove_next(const struct envmoves *s, unsigned *pos, struct envmove_view *
 
 struct envmove_bin {
     struct place_host is;
-    double free_pct;   /* the CPU that the plan may give away */
     unsigned arrivals; /* how many more guests it can take at the same time */
     unsigned n;        /* guests that may be moved within the domain */
     struct envmove_guest guest[ENVMOVE_SEEN];
@@ -430,6 +417,7 @@ struct envmove_item {
     struct vi_id guest, env; /* rules need these */
     uint64_t kb;
     double pct;
+    bool crowds;                   /* as in struct place_guest */
     struct vi_id former;           /* the host that is preferred; zero: none */
     bool is_barred[ENVMOVE_HOSTS]; /* from each bin */
 };
@@ -446,9 +434,9 @@ struct envmove_plan {
 };
 /* Finds a bin for each of the n (at most ENVMOVE_GUESTS) items. It moves at most shifts_most of the
  * bins' own guests, and never over-fills a bin at any step. It respects rules for the items and the
- * guests: `pin`, `never`, and `spread` among those that are known here. It changes `bins`. Returns
+ * guests: `pin`, `never`, and `spread` among those that are known here. Returns
  * 0, or VI_EFULL with a reason in `why`. */
-int envmove_plan(struct envmove_plan *out, struct envmove_bin *bins, unsigned n_bins,
+int envmove_plan(struct envmove_plan *out, const struct envmove_bin *bins, unsigned n_bins,
                  const struct envmove_item *items, unsigned n, unsigned shifts_most,
                  const struct policy_rules *rules, char *why, size_t cap);
 

@@ -255,7 +255,7 @@ struct envmove_room {
     bool at_home;
     bool crowds;        /* the guests come home, and only their memory is reserved */
     bool is_given_back; /* and therefore ROOM_REFUSED */
-    struct envmove_limits limits;
+    struct place_limits limits;
     struct envmove_places plan;
     unsigned round;
     vi_time since, entered, next, heard, room_at;

@@ -162,7 +162,7 @@ uint64_t envmove_leased_sectors(const struct envmoves *s, const struct vi_id *bu
 }
 
 void envmove_lease_of_home(const struct envmoves *s, const struct vi_id *home,
-                           struct envmove_limits *add)
+                           struct place_limits *add)
 {
     for (unsigned i = 0; i < ENVMOVE_LEASES; i++)
         if (s->lease[i].used && vi_id_equal(&s->lease[i].home, home) &&
@@ -184,10 +184,10 @@ static int judge(struct envmoves *s, const struct envmove_msg *m, char *why, siz
                        "its environment isn't known here, or may not be here");
     if (here(s, &m->guest))
         return vi_fail(VI_EEXIST, why, cap, "the destination has a copy of the guest already");
-    if (!env.at_home &&
-        (m->kb > env.limits.kb || m->pct > env.limits.pct || env.limits.guests == 0)) {
-        envmove_name_limit(s->cfg.domain, &env.limits, &(struct envmove_limits){1, m->kb, m->pct},
-                           why, cap);
+
+    const struct place_limits asked = {1, m->kb, m->pct};
+    if (!env.at_home && place_filter_lender(&env.limits, &asked)) {
+        place_name_limit(s->cfg.domain, &env.limits, &asked, why, cap);
         return VI_EFULL;
     }
     (void)envmove_leased(s, &kb, &pct);

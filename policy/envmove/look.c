@@ -127,7 +127,7 @@ double envmove_largest_pct(const struct envmove_look *k)
 {
     double most = 0;
     for (unsigned i = 0; i < k->n_hosts; i++)
-        most = fmax(most, k->seen[i].capacity_pct);
+        most = fmax(most, place_capacity_pct(&k->seen[i].load));
     return most > 0 ? most : INFINITY;
 }
 
@@ -172,10 +172,11 @@ static void add_summary(const struct envmoves *s, const struct vi_id *host, stru
 {
     struct policy_load load;
 
-    if (s->cfg.hooks.load && s->cfg.hooks.load(s->cfg.hooks.arg, host, &load)) {
-        h->speed = load.speed;
-        h->cores = served_cores_of(&load);
-    }
+    if (!s->cfg.hooks.load || !s->cfg.hooks.load(s->cfg.hooks.arg, host, &load))
+        return;
+    load.total_kb = h->load.total_kb;
+    load.capacity_pct = h->load.capacity_pct;
+    h->load = load;
 }
 
 void envmove_look_message(struct envmoves *s, vi_time now, const struct vi_id *from,
@@ -464,17 +465,18 @@ static bool count_only_cores(struct envmove_seen *seen, unsigned n)
     bool has_changed = false;
 
     for (const struct envmove_seen *h = seen; h < seen + n; h++)
-        if (h->free_kb < 0 || h->capacity_pct - h->free_pct > served_limit_pct(h->capacity_pct))
+        if (h->free_kb < 0 ||
+            h->load.capacity_pct - h->free_pct > served_limit_pct(h->load.capacity_pct))
             return false;
     for (struct envmove_seen *h = seen; h < seen + n; h++) {
-        double demand_pct = h->capacity_pct - h->free_pct;
-        double work_pct = fmin(demand_pct, h->capacity_pct) * served_sharing(&h->cores, demand_pct);
-        if (h->cores.own_pct >= h->cores.all_pct)
+        double demand_pct = h->load.capacity_pct - h->free_pct;
+        const struct served_cores cores = served_cores_of(&h->load);
+        if (cores.own_pct >= cores.all_pct)
             continue;
 
-        h->capacity_pct = fmax(h->cores.own_pct, work_pct);
-        h->free_pct = h->capacity_pct - demand_pct;
-        h->cores = (struct served_cores){0};
+        h->load.capacity_pct = fmax(cores.own_pct, served_work_pct(&h->load, demand_pct));
+        h->free_pct = h->load.capacity_pct - demand_pct;
+        h->load.cores = 0;
         has_changed = true;
     }
     return has_changed;

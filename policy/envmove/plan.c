@@ -2,29 +2,30 @@
  * small guests as possible for it. It tries two ways, and takes the cheaper one that works:
  *
  *   evict  Takes the items by size, the largest first. Each goes to the host where the fewest
- * guests must leave for it. These go where they fit most tightly, so that a few hosts fill up and
- *          the others become free. This is best-fit decreasing (Johnson, "Near-optimal bin packing
- *          algorithms", 1973, §2).
+ *          guests must leave for it. These go where they fit most tightly, so that a few hosts fill
+ *          up and the others become free. This is best-fit decreasing (Johnson, "Near-optimal bin
+ *          packing algorithms", 1973, §2).
  *   pack   Takes all movable guests and items, the largest first. A guest stays where it is if
  *          possible, else it goes to the first host where it fits.
  *
  * The moves are in an order in which no host is ever over-filled. If there is no such order, there
  * is no plan. */
+#include <limits.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/amount.h"
+#include "peer/base/assert.h"
 #include "peer/base/fail.h"
 #include "policy/envmove/envmove.h"
-#include "policy/place/served.h"
 
 #define SLACK_PCT 0.01 /* allows for rounding in messages */
 
-/* A host while the plan is made. */
-struct work {
-    uint64_t kb;
-    double pct;
-    unsigned arrivals, n;
+/* The movable guests of a host while the plan is made. */
+struct residents {
+    unsigned n;
     struct {
         const struct envmove_guest *g;
         unsigned from;
@@ -32,103 +33,151 @@ struct work {
 };
 
 struct planner {
-    struct work bin[ENVMOVE_HOSTS];
+    const struct envmove_bin *bins;
+    struct place_host host[ENVMOVE_HOSTS]; /* of each bin, with what is planned so far */
+    struct residents on[ENVMOVE_HOSTS];
     unsigned n_bins, most;
     struct envmove_plan *out;
     unsigned order[ENVMOVE_GUESTS]; /* of the items: see goes_before() */
     unsigned n;
     const struct envmove_item *items;
     const struct policy_rules *rules; /* NULL: there are none */
-    const struct envmove_bin *ids;
     bool placed[ENVMOVE_GUESTS];
-    uint64_t mean_kb; /* this much free memory counts as much as mean_pct of free CPU */
-    double mean_pct;
+    struct place_guest mean; /* a host's mean free memory and CPU, in which sizes are measured */
 };
 
-static bool fits(const struct work *b, uint64_t kb, double pct)
+/* A guest that needs a host: an item, or a resident that makes room. */
+struct mover {
+    const struct vi_id *uuid;
+    const struct envmove_item *item; /* NULL for a resident */
+    struct place_guest asks;
+};
+
+/* Even an idle host must have the CPU that the guest is to be allocated. */
+static struct mover mover_of(const struct vi_id *uuid, const struct vi_id *env, uint64_t kb,
+                             double pct)
 {
-    return b->kb >= kb && b->pct + SLACK_PCT >= pct;
+    return (struct mover){uuid, .asks = {.kb = kb, .pct = pct, .least_pct = pct, .env = *env}};
 }
 
-static bool may_meet(const struct planner *p, const struct vi_id *env,
-                     const uint8_t tag[POLICY_RULE_TAG], const struct vi_id *guest,
-                     const struct envmove_guest *g)
+static struct mover of_resident(const struct envmove_guest *g)
 {
-    uint8_t other[POLICY_RULE_TAG];
-    if (vi_id_equal(&g->uuid, guest) || !vi_id_equal(&g->env, env))
+    return mover_of(&g->uuid, &g->env, g->kb, g->pct);
+}
+
+/* An item's former host needs only the changes of its disks, as a standby does. */
+static struct mover of_item(const struct envmove_item *it)
+{
+    struct mover m = mover_of(&it->guest, &it->env, it->kb, it->pct);
+
+    m.item = it;
+    m.asks.crowds = it->crowds;
+    m.asks.standby = it->former;
+    return m;
+}
+
+static bool has_room(const struct place_host *h, const struct mover *m)
+{
+    struct place_guest asks = m->asks;
+
+    asks.pct -= SLACK_PCT;
+    asks.least_pct -= SLACK_PCT;
+    return place_fits(&asks, h);
+}
+
+/* ---- rules ---- */
+
+static bool may_meet(const struct planner *p, const struct mover *m, const struct vi_id *guest,
+                     const struct vi_id *env)
+{
+    uint8_t tag[POLICY_RULE_TAG];
+    if (vi_id_equal(guest, m->uuid) || !vi_id_equal(env, &m->asks.env))
         return true;
-    policy_rule_tag(&g->uuid, other);
-    return policy_rule_apart(p->rules, env, tag, other) == NULL;
+
+    policy_rule_tag(guest, tag);
+    return policy_rule_apart(p->rules, env, m->asks.tag, tag) == NULL;
 }
 
-/* Does a rule keep this guest apart from others there? */
-static bool apart(const struct planner *p, const struct vi_id *guest, const struct vi_id *env,
-                  unsigned bin)
+/* Returns whether no rule keeps the guest apart from one that is in the bin, or is to come. A guest
+ * that leaves only later is still in the way. */
+static bool may_meet_all(const struct planner *p, const struct mover *m, unsigned bin)
 {
-    uint8_t tag[POLICY_RULE_TAG], other[POLICY_RULE_TAG];
-    policy_rule_tag(guest, tag);
-    for (unsigned i = 0; i < p->n; i++) {
-        if (!p->placed[i] || p->out->place[i] != bin || vi_id_equal(&p->items[i].guest, guest) ||
-            !vi_id_equal(&p->items[i].env, env))
-            continue;
-        policy_rule_tag(&p->items[i].guest, other);
-        if (policy_rule_apart(p->rules, env, tag, other))
+    const struct envmove_bin *b = &p->bins[bin];
+    const struct residents *r = &p->on[bin];
+
+    for (unsigned i = 0; i < p->n; i++)
+        if (p->placed[i] && p->out->place[i] == bin &&
+            !may_meet(p, m, &p->items[i].guest, &p->items[i].env))
             return false;
-    }
-    for (unsigned i = 0; i < p->ids[bin].n && i < ENVMOVE_SEEN;
-         i++) /* their present places: a guest that leaves only later is still in the way */
-        if (!may_meet(p, env, tag, guest, &p->ids[bin].guest[i]))
+    for (unsigned i = 0; i < b->n && i < ENVMOVE_SEEN; i++)
+        if (!may_meet(p, m, &b->guest[i].uuid, &b->guest[i].env))
             return false;
-    for (unsigned i = 0; i < p->bin[bin].n; i++)
-        /* guests that make room may have come there, too */
-        if (p->bin[bin].guest[i].from != bin &&
-            !may_meet(p, env, tag, guest, p->bin[bin].guest[i].g))
+    for (unsigned i = 0; i < r->n; i++)
+        if (r->guest[i].from != bin && !may_meet(p, m, &r->guest[i].g->uuid, &r->guest[i].g->env))
             return false;
     return true;
 }
 
-static bool may_be(const struct planner *p, const struct vi_id *guest, const struct vi_id *env,
-                   unsigned bin)
+/* Returns whether the bin would take the guest if it had the room. */
+static bool permits(const struct planner *p, const struct mover *m, unsigned bin)
 {
+    if (p->host[bin].load.arrivals >= p->bins[bin].arrivals || (m->item && m->item->is_barred[bin]))
+        return false;
     if (!p->rules || !p->rules->n)
         return true;
 
-    struct place_guest asks = {.env = *env, .rules = {.rule = p->rules->rule, .n = p->rules->n}};
-    policy_rule_tag(guest, asks.tag);
-    return !place_permits(&asks, &p->ids[bin].is).reason && apart(p, guest, env, bin);
+    struct mover ruled = *m;
+    ruled.asks.rules = (struct policy_rules){.rule = p->rules->rule, .n = p->rules->n};
+    policy_rule_tag(m->uuid, ruled.asks.tag);
+    return !place_permits(&ruled.asks, &p->host[bin]).reason && may_meet_all(p, &ruled, bin);
 }
 
-static bool takes(const struct planner *p, const struct envmove_item *it, unsigned bin)
+static bool takes(const struct planner *p, const struct mover *m, unsigned bin)
 {
-    return !it->is_barred[bin] && may_be(p, &it->guest, &it->env, bin);
+    return has_room(&p->host[bin], m) && permits(p, m, bin);
 }
 
-/* Combines CPU and memory into one number, each measured in units of the average free room. */
+/* Returns the best of the bins that take the guest and aren't in `except`, or n_bins. */
+static unsigned best_bin(const struct planner *p, const struct mover *m, const bool *except,
+                         place_ranking *ranking)
+{
+    struct place_guest unit = p->mean;
+    unsigned best = p->n_bins;
+
+    unit.standby = m->asks.standby;
+    for (unsigned i = 0; i < p->n_bins; i++)
+        if (!(except && except[i]) && takes(p, m, i) &&
+            (best == p->n_bins || place_is_better(&unit, &p->host[i], &p->host[best], ranking)))
+            best = i;
+    return best;
+}
+
+/* ---- the beginning of each way ---- */
+
+/* Combines CPU and memory into one number. */
 static double size_of(const struct planner *p, uint64_t kb, double pct)
 {
-    double m = (double)kb / (double)p->mean_kb, c = pct / p->mean_pct;
-    return m > c ? m : c;
+    return fmax((double)kb / (double)p->mean.kb, pct / p->mean.pct);
 }
 
-static double room_of(const struct planner *p, const struct work *b)
+static void add_resident(struct residents *r, const struct envmove_guest *g, unsigned from)
 {
-    double m = (double)b->kb / (double)p->mean_kb, c = b->pct / p->mean_pct;
-    return m < c ? m : c;
+    VI_ASSERT(r->n < ENVMOVE_HOSTS);
+    r->guest[r->n].g = g;
+    r->guest[r->n++].from = from;
 }
 
-static void load(struct planner *p, const struct envmove_bin *bins)
+static void reset(struct planner *p)
 {
-    memset(p->bin, 0, sizeof p->bin);
     for (unsigned i = 0; i < p->n_bins; i++) {
-        struct work *w = &p->bin[i];
-        w->kb = bins[i].is.load.free_kb;
-        w->pct = bins[i].free_pct;
-        w->arrivals = bins[i].arrivals;
-        for (unsigned k = 0; k < bins[i].n && k < ENVMOVE_SEEN; k++)
-            if (bins[i].guest[k].movable && bins[i].guest[k].running) {
-                w->guest[w->n].g = &bins[i].guest[k];
-                w->guest[w->n++].from = i;
-            }
+        const struct envmove_bin *b = &p->bins[i];
+
+        p->host[i] = b->is;
+        p->host[i].load.arrivals = 0;
+        p->on[i].n = 0;
+        for (unsigned k = 0; p->most && k < b->n && k < ENVMOVE_SEEN; k++)
+            if (b->guest[k].movable && b->guest[k].running)
+                add_resident(&p->on[i], &b->guest[k], i);
     }
     p->out->n_shifts = 0;
     memset(p->placed, 0, sizeof p->placed);
@@ -152,16 +201,15 @@ static bool goes_before(const struct planner *p, const struct envmove_item *a,
     return size_of(p, a->kb, a->pct) > size_of(p, b->kb, b->pct);
 }
 
-static void prepare(struct planner *p, const struct envmove_bin *bins)
+static void prepare(struct planner *p)
 {
-    double pct = 0;
-    uint64_t kb = 0;
-    for (unsigned i = 0; i < p->n_bins; i++) {
-        kb += bins[i].is.load.free_kb / p->n_bins;
-        pct += bins[i].free_pct > 0 ? bins[i].free_pct / p->n_bins : 0;
+    for (const struct envmove_bin *b = p->bins; b < p->bins + p->n_bins; b++) {
+        p->mean.kb += b->is.load.free_kb / p->n_bins;
+        p->mean.pct += fmax(0, place_free_pct(&b->is.load)) / p->n_bins;
     }
-    p->mean_kb = kb > 0 ? kb : 1;
-    p->mean_pct = pct > 1 ? pct : 1;
+    p->mean.kb = vi_greater(p->mean.kb, 1);
+    p->mean.pct = fmax(p->mean.pct, 1);
+
     for (unsigned i = 0; i < p->n; i++) {
         unsigned k = i;
         for (; k > 0 && goes_before(p, &p->items[i], &p->items[p->order[k - 1]]); k--)
@@ -170,267 +218,215 @@ static void prepare(struct planner *p, const struct envmove_bin *bins)
     }
 }
 
-static void place(struct planner *p, unsigned item, unsigned bin)
+static void place(struct planner *p, const struct mover *m, unsigned bin)
 {
-    p->bin[bin].kb -= p->items[item].kb;
-    p->bin[bin].pct -= p->items[item].pct;
-    p->bin[bin].arrivals--;
-    p->out->place[item] = bin;
-    p->placed[item] = true;
+    place_add(&p->host[bin], &m->asks);
+    p->host[bin].load.arrivals++;
+    p->out->place[m->item - p->items] = bin;
+    p->placed[m->item - p->items] = true;
+}
+
+/* Adds a resident's migration to the plan. Returns false if the plan has too many. */
+static bool shift(struct planner *p, const struct mover *m, unsigned from, unsigned to)
+{
+    if (p->out->n_shifts >= p->most)
+        return false;
+
+    p->out->shift[p->out->n_shifts++] =
+        (struct envmove_shift){*m->uuid, from, to, m->asks.kb, m->asks.pct};
+    place_remove(&p->host[from], &m->asks);
+    place_add(&p->host[to], &m->asks);
+    return true;
 }
 
 /* ---- evict ---- */
 
-static bool shift(struct planner *p, unsigned from, unsigned k, unsigned to)
+/* Chooses the resident that leaves the bin for an item: the smallest that is enough, or else the
+ * largest. Returns the number of residents if none has anywhere to go. */
+static unsigned next_to_leave(const struct planner *p, unsigned bin, const bool *except,
+                              const struct mover *item)
 {
-    struct work *a = &p->bin[from], *b = &p->bin[to];
-    const struct envmove_guest *g = a->guest[k].g;
-    struct envmove_shift *s;
-    if (p->out->n_shifts >= p->most || b->n >= ENVMOVE_HOSTS)
-        return false;
-    s = &p->out->shift[p->out->n_shifts++];
-    s->guest = g->uuid;
-    s->from = from;
-    s->to = to;
-    s->kb = g->kb;
-    s->pct = g->pct;
-    a->kb += g->kb;
-    a->pct += g->pct;
-    b->kb -= g->kb;
-    b->pct -= g->pct;
-    b->guest[b->n].g = g;
-    b->guest[b->n++].from = a->guest[k].from;
-    a->guest[k] = a->guest[--a->n];
-    return true;
-}
+    const struct residents *r = &p->on[bin];
+    unsigned best = r->n;
+    double best_size = 0;
+    bool has_enough = false;
 
-/* Returns the fullest host that has room for g, except `from` and those in `taken`; n_bins: there
- * is none. */
-static unsigned tightest(const struct planner *p, unsigned from, const bool *taken,
-                         const struct envmove_guest *g)
-{
-    unsigned best = p->n_bins;
-    for (unsigned i = 0; i < p->n_bins; i++)
-        if (i != from && !taken[i] && p->bin[i].arrivals && fits(&p->bin[i], g->kb, g->pct) &&
-            may_be(p, &g->uuid, &g->env, i) &&
-            (best == p->n_bins || room_of(p, &p->bin[i]) < room_of(p, &p->bin[best])))
-            best = i;
+    for (unsigned k = 0; k < r->n; k++) {
+        const struct mover m = of_resident(r->guest[k].g);
+        if (r->guest[k].from != bin || best_bin(p, &m, except, place_by_tightest_fit) == p->n_bins)
+            continue;
+
+        struct place_host without = p->host[bin];
+        place_remove(&without, &m.asks);
+
+        bool is_enough = has_room(&without, item);
+        double size = size_of(p, m.asks.kb, m.asks.pct);
+        if (best == r->n || (is_enough && (!has_enough || size < best_size)) ||
+            (!is_enough && !has_enough && size > best_size)) {
+            best = k;
+            best_size = size;
+            has_enough = is_enough;
+        }
+    }
     return best;
 }
 
-/* Moves guests away from bin b until the item fits: the smallest guest that is enough, or else the
- * largest first. If this fails, the caller restores its copy. */
-static bool clear(struct planner *p, unsigned b, const bool *taken, const struct envmove_item *it)
+/* Moves residents out of the bin until the item fits, but not into the bins that have items. If
+ * this fails, the caller restores its copy of the planner. */
+static bool clear(struct planner *p, unsigned bin, const struct mover *item)
 {
-    struct work *w = &p->bin[b];
-    while (!fits(w, it->kb, it->pct)) {
-        unsigned pick = w->n, to;
-        bool enough = false;
-        for (unsigned k = 0; k < w->n; k++) {
-            const struct envmove_guest *g = w->guest[k].g;
-            bool does = w->kb + g->kb >= it->kb && w->pct + g->pct + SLACK_PCT >= it->pct;
-            double size = size_of(p, g->kb, g->pct), best;
-            if (w->guest[k].from != b || tightest(p, b, taken, g) == p->n_bins)
-                continue; /* it was moved already, or has nowhere to go */
-            best = pick < w->n ? size_of(p, w->guest[pick].g->kb, w->guest[pick].g->pct) : 0;
-            if (pick == w->n || (does && (!enough || size < best)) ||
-                (!does && !enough && size > best)) {
-                pick = k;
-                enough = does;
-            }
-        }
-        if (pick == w->n)
+    struct residents *r = &p->on[bin];
+    bool except[ENVMOVE_HOSTS];
+
+    for (unsigned i = 0; i < p->n_bins; i++)
+        except[i] = i == bin || p->host[i].load.arrivals;
+    while (!has_room(&p->host[bin], item)) {
+        unsigned k = next_to_leave(p, bin, except, item);
+        if (k == r->n)
             return false;
-        to = tightest(p, b, taken, w->guest[pick].g);
-        if (!shift(p, b, pick, to))
+
+        const struct mover m = of_resident(r->guest[k].g);
+        unsigned to = best_bin(p, &m, except, place_by_tightest_fit);
+        if (p->on[to].n == ENVMOVE_HOSTS || !shift(p, &m, bin, to))
             return false;
+        add_resident(&p->on[to], r->guest[k].g, bin);
+        r->guest[k] = r->guest[--r->n];
     }
     return true;
 }
 
-/* An item's former host needs only the changes of its disks, as a standby does. Within a tier, a
- * faster host is better, and then more room. */
-static bool is_better(const struct planner *p, const struct envmove_item *it, unsigned bin,
-                      unsigned than)
+/* Clears the bin that needs the fewest migrations for the item. Returns that bin, or n_bins. */
+static unsigned clear_cheapest(struct planner *p, const struct mover *item)
 {
-    const struct place_guest asks = {.standby = it->former};
-    const struct place_host *a = &p->ids[bin].is, *b = &p->ids[than].is;
+    static struct planner before;
+    const unsigned n_shifts = p->out->n_shifts;
+    unsigned best = p->n_bins, fewest = UINT_MAX;
 
-    if (place_tier(&asks, a) != place_tier(&asks, b))
-        return place_tier(&asks, a) < place_tier(&asks, b);
-
-    double faster = served_speed(a->load.speed, b->load.speed);
-    if (faster > 1 || faster < 1)
-        return faster > 1;
-    return room_of(p, &p->bin[bin]) > room_of(p, &p->bin[than]);
-}
-
-static bool place_one(struct planner *p, unsigned item, bool *taken)
-{
-    static struct planner before, best;
-    static struct envmove_plan plan_before, plan_best;
-    const struct envmove_item *it = &p->items[item];
-    unsigned found = p->n_bins, cost = 0;
-    for (unsigned i = 0; i < p->n_bins; i++)
-        /* the best bin in which nothing has to move */
-        if (p->bin[i].arrivals && fits(&p->bin[i], it->kb, it->pct) && takes(p, it, i) &&
-            (found == p->n_bins || is_better(p, it, i, found)))
-            found = i;
-    if (found < p->n_bins) {
-        taken[found] = true;
-        place(p, item, found);
-        return true;
-    }
     before = *p;
-    plan_before = *p->out;
     for (unsigned i = 0; i < p->n_bins; i++) {
-        if (!p->bin[i].arrivals || !p->bin[i].n || !takes(p, it, i))
+        if (!p->on[i].n || !permits(p, item, i))
             continue;
-        if (clear(p, i, taken, it) && (found == p->n_bins || p->out->n_shifts < cost)) {
-            found = i;
-            cost = p->out->n_shifts;
-            best = *p;
-            plan_best = *p->out;
+        if (clear(p, i, item) && p->out->n_shifts < fewest) {
+            best = i;
+            fewest = p->out->n_shifts;
         }
         *p = before;
-        *p->out = plan_before;
+        p->out->n_shifts = n_shifts;
     }
-    if (found == p->n_bins)
-        return false;
-    *p = best;
-    *p->out = plan_best;
-    taken[found] = true;
-    place(p, item, found);
-    return true;
+    return best < p->n_bins && clear(p, best, item) ? best : p->n_bins;
 }
 
-static bool evict(struct planner *p, const struct envmove_bin *bins)
+static bool evict(struct planner *p)
 {
-    bool taken[ENVMOVE_HOSTS] = {false};
-    load(p, bins);
-    for (unsigned i = 0; i < p->n; i++)
-        if (!place_one(p, p->order[i], taken))
+    reset(p);
+    for (unsigned i = 0; i < p->n; i++) {
+        const struct mover item = of_item(&p->items[p->order[i]]);
+        unsigned bin = best_bin(p, &item, NULL, place_by_speed);
+
+        if (bin == p->n_bins)
+            bin = clear_cheapest(p, &item);
+        if (bin == p->n_bins)
             return false;
+        place(p, &item, bin);
+    }
     return true;
 }
 
 /* ---- pack ---- */
 
-struct thing {
+/* A resident or an item, with its way. */
+struct packed {
     const struct envmove_guest *g; /* NULL: it is an item */
     unsigned item, from, to;
-    uint64_t kb;
-    double pct, size;
+    double size;
 };
 
 static int by_size(const void *x, const void *y)
 {
-    const struct thing *a = x, *b = y;
+    const struct packed *a = x, *b = y;
     if (a->size > b->size || a->size < b->size)
         return a->size > b->size ? -1 : 1;
     return a->g && b->g ? vi_id_compare(&a->g->uuid, &b->g->uuid) : (a->g ? 1 : 0) - (b->g ? 1 : 0);
 }
 
-static unsigned gather(struct planner *p, struct thing *t)
+/* Lists the items and the residents, and takes the residents off their hosts. */
+static unsigned take_out_all(struct planner *p, struct packed *all)
 {
     unsigned n = 0;
+
     for (unsigned i = 0; i < p->n; i++)
-        t[n++] = (struct thing){.item = i,
-                                .kb = p->items[i].kb,
-                                .pct = p->items[i].pct,
-                                .size = size_of(p, p->items[i].kb, p->items[i].pct)};
+        all[n++] = (struct packed){.item = i, .size = size_of(p, p->items[i].kb, p->items[i].pct)};
     for (unsigned b = 0; b < p->n_bins; b++)
-        for (unsigned k = 0; k < p->bin[b].n; k++) {
-            const struct envmove_guest *g = p->bin[b].guest[k].g;
-            t[n++] = (struct thing){
-                .g = g, .from = b, .kb = g->kb, .pct = g->pct, .size = size_of(p, g->kb, g->pct)};
-            p->bin[b].kb += g->kb; /* take all guests out, and then put them in again */
-            p->bin[b].pct += g->pct;
+        for (unsigned k = 0; k < p->on[b].n; k++) {
+            const struct envmove_guest *g = p->on[b].guest[k].g;
+            const struct mover m = of_resident(g);
+
+            all[n++] = (struct packed){g, .from = b, .size = size_of(p, g->kb, g->pct)};
+            place_remove(&p->host[b], &m.asks);
         }
     return n;
 }
 
-static bool put_in(struct planner *p, struct thing *t)
+static bool put_in(struct planner *p, struct packed *t)
 {
-    unsigned found = p->n_bins;
-    if (t->g && fits(&p->bin[t->from], t->kb, t->pct))
-        found = t->from;
-    for (unsigned i = 0; found == p->n_bins && i < p->n_bins; i++)
-        if (p->bin[i].arrivals && fits(&p->bin[i], t->kb, t->pct) &&
-            (t->g ? may_be(p, &t->g->uuid, &t->g->env, i) : takes(p, &p->items[t->item], i)))
-            found = i;
-    if (found == p->n_bins)
+    const struct mover m = t->g ? of_resident(t->g) : of_item(&p->items[t->item]);
+    bool stays = t->g && has_room(&p->host[t->from], &m);
+
+    for (t->to = stays ? t->from : 0; !stays && t->to < p->n_bins && !takes(p, &m, t->to);)
+        t->to++;
+    if (t->to == p->n_bins)
         return false;
-    t->to = found;
-    p->bin[found].kb -= t->kb;
-    p->bin[found].pct -= t->pct;
-    if (t->g && found != t->from) {
-        struct work *w = &p->bin[found];
-        if (w->n >= ENVMOVE_HOSTS)
-            return false;
-        w->guest[w->n].g = t->g;
-        w->guest[w->n++].from = t->from;
-    }
     if (!t->g) {
-        p->bin[found].arrivals--;
-        p->out->place[t->item] = found;
-        p->placed[t->item] = true;
+        place(p, &m, t->to);
+        return true;
     }
+
+    place_add(&p->host[t->to], &m.asks);
+    if (!stays && p->on[t->to].n == ENVMOVE_HOSTS)
+        return false;
+    if (!stays)
+        add_resident(&p->on[t->to], t->g, t->from);
     return true;
 }
 
 /* Sorts the shifts so that there is room for each when its turn comes. */
-static bool in_order(struct planner *p, const struct envmove_bin *bins, struct thing *t, unsigned n)
+static bool in_order(struct planner *p, struct packed *all, unsigned n)
 {
-    bool more = true;
-    load(p, bins);
-    while (more) {
-        unsigned left = 0;
-        more = false;
-        for (unsigned i = 0; i < n; i++) {
-            struct work *a, *b;
-            if (!t[i].g || t[i].to == t[i].from)
+    reset(p);
+    for (;;) {
+        unsigned n_shifts = p->out->n_shifts, left = 0;
+
+        for (struct packed *t = all; t < all + n; t++) {
+            if (!t->g || t->to == t->from)
                 continue;
-            left++;
-            a = &p->bin[t[i].from];
-            b = &p->bin[t[i].to];
-            if (!fits(b, t[i].kb, t[i].pct))
-                continue;
-            if (p->out->n_shifts >= p->most)
+
+            const struct mover m = of_resident(t->g);
+            if (!has_room(&p->host[t->to], &m))
+                left++;
+            else if (shift(p, &m, t->from, t->to))
+                t->from = t->to;
+            else
                 return false;
-            p->out->shift[p->out->n_shifts++] = (struct envmove_shift){.guest = t[i].g->uuid,
-                                                                       .from = t[i].from,
-                                                                       .to = t[i].to,
-                                                                       .kb = t[i].kb,
-                                                                       .pct = t[i].pct};
-            a->kb += t[i].kb;
-            a->pct += t[i].pct;
-            b->kb -= t[i].kb;
-            b->pct -= t[i].pct;
-            t[i].from = t[i].to;
-            left--;
-            more = true;
         }
-        if (left == 0)
-            return true;
+        if (left == 0 || p->out->n_shifts == n_shifts)
+            return left == 0;
     }
-    return false;
 }
 
-static bool pack(struct planner *p, const struct envmove_bin *bins)
+static bool pack(struct planner *p)
 {
-    static struct thing things[ENVMOVE_HOSTS * ENVMOVE_SEEN + ENVMOVE_GUESTS];
-    unsigned n;
-    load(p, bins);
-    n = gather(p, things);
-    qsort(things, n, sizeof things[0], by_size);
+    static struct packed all[ENVMOVE_HOSTS * ENVMOVE_SEEN + ENVMOVE_GUESTS];
+
+    reset(p);
+    unsigned n = take_out_all(p, all);
+    qsort(all, n, sizeof all[0], by_size);
     for (unsigned i = 0; i < n; i++)
-        if (!put_in(p, &things[i]))
+        if (!put_in(p, &all[i]))
             return false;
-    return in_order(p, bins, things, n);
+    return in_order(p, all, n);
 }
 
-int envmove_plan(struct envmove_plan *out, struct envmove_bin *bins, unsigned n_bins,
+int envmove_plan(struct envmove_plan *out, const struct envmove_bin *bins, unsigned n_bins,
                  const struct envmove_item *items, unsigned n, unsigned shifts_most,
                  const struct policy_rules *rules, char *why, size_t cap)
 {
@@ -446,15 +442,15 @@ int envmove_plan(struct envmove_plan *out, struct envmove_bin *bins, unsigned n_
     p.most = shifts_most < ENVMOVE_SHIFTS ? shifts_most : ENVMOVE_SHIFTS;
     p.items = items;
     p.rules = rules;
-    p.ids = bins;
+    p.bins = bins;
     p.n = n;
     p.out = out;
-    prepare(&p, bins);
-    evicted = evict(&p, bins);
+    prepare(&p);
+    evicted = evict(&p);
     if (evicted && out->n_shifts <= 1)
         return 0;
     p.out = &packed;
-    if (pack(&p, bins) && (!evicted || packed.n_shifts < out->n_shifts)) {
+    if (pack(&p) && (!evicted || packed.n_shifts < out->n_shifts)) {
         *out = packed;
         return 0;
     }

@@ -19,14 +19,17 @@ double envmove_yielding_pct(const struct envmove_seen *h)
 
 double envmove_sharing_with(const struct envmove_seen *h, double more_pct)
 {
-    return served_sharing(&h->cores, h->capacity_pct - h->free_pct + more_pct);
+    const struct served_cores cores = served_cores_of(&h->load);
+
+    return served_sharing(&cores, h->load.capacity_pct - h->free_pct + more_pct);
 }
 
 double envmove_served(const struct envmove_seen *h, const struct envmove_guest *g)
 {
     if (g->visit.is)
         return 1 - g->visit.lacking;
-    return served_part(h->capacity_pct, h->capacity_pct - h->free_pct - envmove_yielding_pct(h));
+    return served_part(h->load.capacity_pct,
+                       h->load.capacity_pct - h->free_pct - envmove_yielding_pct(h));
 }
 
 double envmove_link(const struct envmove_hooks *h, const struct vi_id *domain, double otherwise)

@@ -162,7 +162,7 @@ static bool uncounted(const struct envmove_room *r, const struct envmove_look *k
 static bool within_limits(const struct envmoves *s, const struct envmove_room *r,
                           const struct envmove_look *k, bool with_asked, char why[ENVMOVE_WHY])
 {
-    struct envmove_limits sum = {0};
+    struct place_limits sum = {0};
     for (unsigned i = 0; i < k->n_hosts; i++)
         if (k->answered[i]) {
             sum.guests += k->seen[i].of_home.guests;
@@ -174,9 +174,8 @@ static bool within_limits(const struct envmoves *s, const struct envmove_room *r
         sum.kb += r->plan.g[i].kb;
         sum.pct += r->plan.g[i].pct;
     }
-    envmove_name_limit(s->cfg.domain, &r->limits, &sum, why, ENVMOVE_WHY);
-    return r->at_home || (sum.guests <= r->limits.guests && sum.kb <= r->limits.kb &&
-                          sum.pct <= r->limits.pct + 0.5);
+    place_name_limit(s->cfg.domain, &r->limits, &sum, why, ENVMOVE_WHY);
+    return r->at_home || !place_filter_lender(&r->limits, &sum);
 }
 
 /* Each guest counts with what it must be allocated, so that none is packed so tightly that it is
@@ -193,18 +192,16 @@ static unsigned bins_of(const struct envmoves *s, struct envmove_room *r,
         if (!k->answered[i])
             continue;
         r->bins[n++] = k->host[i];
-        b->is = (struct place_host){.id = k->host[i]};
-        if (!s->cfg.hooks.load || !s->cfg.hooks.load(s->cfg.hooks.arg, &b->is.id, &b->is.load))
-            b->is.load = (struct policy_load){0};
+        b->is = (struct place_host){k->host[i], .load = e->load};
+        b->is.load.draining = false; /* the answer is newer, and then offers nothing */
         b->is.load.free_kb = e->free_kb > 0 ? (uint64_t)e->free_kb : 0;
-        b->free_pct = e->free_pct + served_limit_pct(e->capacity_pct) - e->capacity_pct;
-        b->is.load.speed = e->speed;
+        b->is.load.demand_pct = e->load.capacity_pct - e->free_pct;
         b->arrivals = s->cfg.arrivals;
         b->n = e->n < ENVMOVE_SEEN ? e->n : ENVMOVE_SEEN;
         memcpy(b->guest, e->guest, b->n * sizeof e->guest[0]);
         for (unsigned g = 0; g < b->n; g++) {
             b->guest[g].pct = policy_level(e->guest[g].pct, s->cfg.range_high);
-            b->free_pct -= b->guest[g].pct - e->guest[g].pct;
+            b->is.load.demand_pct += b->guest[g].pct - e->guest[g].pct;
         }
     }
     return n;
@@ -240,8 +237,8 @@ static void describe_places(struct envmove_room *r, const struct envmove_look *k
             pct += vi_id_equal(&r->place[i].host, &k->host[h]) ? r->plan.g[i].pct : 0;
         for (struct envmove_place *p = r->place; p < r->place + r->plan.n; p++)
             if (vi_id_equal(&p->host, &k->host[h]))
-                p->offered = (struct envmove_offered){e->speed, envmove_sharing_with(e, pct),
-                                                      served_limit_pct(e->capacity_pct)};
+                p->offered = (struct envmove_offered){e->load.speed, envmove_sharing_with(e, pct),
+                                                      served_limit_pct(e->load.capacity_pct)};
     }
 }
 
@@ -255,20 +252,6 @@ static bool may_crowd(struct envmoves *s, const struct envmove_room *r)
 
     return envmove_has_turn(s, &r->plan.env) ||
            (r->at_home && (is_ordered || (t && (t->displaced_since || t->splits))));
-}
-
-/* Gives every host the same CPU more, so that all guests fit, and still go to the emptiest ones. */
-static void overbook(struct envmove_bin *bins, unsigned n_bins, const struct envmove_item *items,
-                     unsigned n)
-{
-    double least_pct = 0, all_pct = 0;
-
-    for (unsigned i = 0; i < n_bins; i++)
-        least_pct = fmin(least_pct, bins[i].free_pct);
-    for (unsigned i = 0; i < n; i++)
-        all_pct += items[i].pct;
-    for (unsigned i = 0; i < n_bins; i++)
-        bins[i].free_pct += all_pct - least_pct;
 }
 
 /* Why one of the room's places is barred; NULL: none is. */
@@ -377,7 +360,8 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
     /* A host may refuse CPUs that the look has shown, until it has evaluated its guests again. */
     r->crowds = (err || r->tries > 0) && may_crowd(s, r);
     if (err && r->crowds) {
-        overbook(bins, n, items, r->plan.n);
+        for (unsigned i = 0; i < r->plan.n; i++)
+            items[i].crowds = true;
         err = find_places(s, now, r, bins, n, items, 0, why);
     }
     if (err) {
@@ -608,9 +592,10 @@ static const char *unfit(struct envmoves *s, const struct envmove_msg *m,
         return "the environment may not be here";
     if (s->cfg.hooks.allows && !s->cfg.hooks.allows(s->cfg.hooks.arg, &m->plan.env, domain))
         return "the environment may not be in your domain";
-    if (!env->at_home && env->limits.guests < m->plan.n) {
-        envmove_name_limit(s->cfg.domain, &env->limits,
-                           &(struct envmove_limits){.guests = m->plan.n}, text, ENVMOVE_WHY);
+
+    const struct place_limits asked = {.guests = m->plan.n};
+    if (!env->at_home && place_filter_lender(&env->limits, &asked)) {
+        place_name_limit(s->cfg.domain, &env->limits, &asked, text, ENVMOVE_WHY);
         return text;
     }
     return NULL;

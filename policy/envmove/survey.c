@@ -182,10 +182,10 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
     uint64_t withheld_kb =
         policy_headroom(p).withheld_kb + (for_room ? failover_withheld_kb(p) : 0);
     memset(out, 0, sizeof *out);
-    out->total_kb = l->total_kb;
-    out->capacity_pct = fmax(0, l->capacity_pct - policy_barred_pct(p));
+    out->load.total_kb = l->total_kb;
+    out->load.capacity_pct = fmax(0, l->capacity_pct - policy_barred_pct(p));
     out->free_kb = (int64_t)(vi_excess(l->free_kb, withheld_kb) + leased_kb);
-    out->free_pct = out->capacity_pct - promised_pct;
+    out->free_pct = out->load.capacity_pct - promised_pct;
     for (unsigned i = 0; i < n; i++) {
         struct envmove_guest x = of_guest(p, now, &guests[i]);
         if (for_room && needs_order(p, &guests[i]))

@@ -135,8 +135,8 @@ static void read_ages(struct vi_reader *r, void *seen)
 
 /* clang-format off */
 static const struct codec seen_fields = CODEC(envmove_seen, CODEC_UNBOUNDED,
-    F_UINT(envmove_seen, total_kb, KB_MAX),
-    F_PARTS(envmove_seen, capacity_pct, 100, 0, PCT_MAX),
+    F_UINT(envmove_seen, load.total_kb, KB_MAX),
+    F_PARTS(envmove_seen, load.capacity_pct, 100, 0, PCT_MAX),
     F_RANGE(envmove_seen, free_kb, -(int64_t)KB_MAX, KB_MAX),
     F_PARTS(envmove_seen, free_pct, 100, -PCT_MAX, PCT_MAX),
     F_UINT(envmove_seen, of_home.guests, 100000),

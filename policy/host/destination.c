@@ -77,6 +77,25 @@ static unsigned empty_last(const struct policy *p, struct guest_state *g, unsign
     return kept;
 }
 
+/* A host that has just failed to create a guest is only asked if no other takes this one. */
+static unsigned failed_last(const struct policy *p, struct guest_state *g, unsigned *fit,
+                            unsigned n)
+{
+    unsigned kept = 0, failed = 0;
+
+    for (unsigned i = 0; i < n; i++)
+        failed += p->peers[fit[i]].load.has_failed;
+    if (failed == n || g->asked_in_vain)
+        return n;
+    for (unsigned i = 0; i < n; i++) {
+        if (p->peers[fit[i]].load.has_failed)
+            policy_note(g, &p->peers[fit[i]].id, place_reason_text(PLACE_FAILED));
+        else
+            fit[kept++] = fit[i];
+    }
+    return kept;
+}
+
 /* Only a shortage or a rule sends a guest to its only replica, and only if no other host takes it.
  */
 static unsigned receiver_last(const struct policy *p, struct guest_state *g, unsigned *fit,
@@ -203,7 +222,7 @@ static unsigned fitting(struct policy *p, vi_time now, struct guest_state *g,
         else
             fit[n++] = i;
     }
-    return empty_last(p, g, fit, receiver_last(p, g, fit, n));
+    return empty_last(p, g, fit, receiver_last(p, g, fit, failed_last(p, g, fit, n)));
 }
 
 /* Returns which of the hosts that fit is asked in any case, or n for none: where the guest's
@@ -274,9 +293,9 @@ static void ask_some(struct policy *p, vi_time now, const struct guest_state *g,
         fx->guest = g->in.uuid;
         fx->len = codec_encode_fitting(&policy_needs_codec, &c->needs, fx->data, sizeof fx->data);
         c->peer[c->n] = fx->peer;
-        c->companions[c->n] = policy_companions(p, g, &fx->peer);
-        c->talk[c->n] = policy_talk_with(p, g, &fx->peer);
-        c->state[c->n++] = 0;
+        c->offer[c->n] = (struct place_offer){.companions = policy_companions(p, g, &fx->peer),
+                                              .talk = policy_talk_with(p, g, &fx->peer)};
+        c->has_answered[c->n++] = false;
         fit[k] = fit[--n];
     }
 }
@@ -410,10 +429,10 @@ void policy_decide_move(struct policy *p, vi_time now)
         policy_number(d, "gain_cpu_s", c->gain);
         policy_number(d, "cost_cpu_s", c->cost);
         policy_number(d, "asked", c->n);
-        policy_number(d, "utilisation_there", c->utilisation[best]);
+        policy_number(d, "utilisation_there", c->offer[best].utilisation);
         d->peer = c->peer[best];
         d->outlook = c->outlook[best];
-        policy_number(d, "talks_kb_s", c->talk[best] / 1e3);
+        policy_number(d, "talks_kb_s", c->offer[best].talk / 1e3);
         say_pace(p, d, g);
         policy_say(p, d);
     }
@@ -431,6 +450,48 @@ void policy_decide_move(struct policy *p, vi_time now)
     policy_consider_move(p, now); /* choose another guest, if the shortage can't wait */
 }
 
+/* Notes what the guest would find on the i-th host that was asked, which has room for it. */
+static void take_offer(struct policy *p, struct guest_state *g, unsigned i,
+                       const struct policy_event *ev, const struct policy_load *l)
+{
+    struct choosing *c = &p->choosing;
+    struct place_offer *o = &c->offer[i];
+    bool is_slow = payoff_clock_loss(p, g, &ev->peer) > 0;
+
+    o->has_room = true;
+    o->utilisation = place_utilisation(l, c->needs.kb, c->needs.pct);
+    o->pace = job_is_busy(g) ? compare_there(p, g, l) : 1;
+    o->has_drawback = ev->lacks > 0 || ev->lacks_kb > 0 || is_slow || l->has_failed ||
+                      policy_receives(g, &ev->peer);
+    c->outlook[i] = compare_outlook(p, g, l);
+    policy_note(g, &ev->peer,
+                ev->lacks      ? "it would fit, but would have to fetch images first"
+                : ev->lacks_kb ? "it would fit, but has nothing of its disks from before"
+                : is_slow      ? "it would fit, but reading the time would be slower there"
+                               : "it would fit, another is less utilised");
+}
+
+static void take_answer(struct policy *p, struct guest_state *g, unsigned i,
+                        const struct policy_event *ev)
+{
+    struct policy_load l;
+    struct policy_room room;
+    char text[POLICY_WHY + 8];
+    const char *loses;
+    int err = decode_as(policy_room, &room, ev->data, ev->err ? 0 : ev->len);
+
+    snprintf(text, sizeof text, "no: %s", room.why);
+    p->choosing.has_answered[i] = true;
+    if (err || policy_summary_decode(&l, room.summary, room.len))
+        policy_note(g, &ev->peer, "it did not answer");
+    else if (!room.fits)
+        policy_note(g, &ev->peer, room.why[0] ? text : "it has no room now");
+    else if ((loses = pays_not(p, g, &ev->peer, &l)))
+        policy_note(g, &ev->peer, loses);
+    else
+        take_offer(p, g, i, ev, &l);
+}
+
 void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev)
 {
     struct choosing *c = &p->choosing;
@@ -439,38 +500,9 @@ void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev)
     if (!c->active || !g || !vi_id_equal(&ev->guest, &c->guest))
         return; /* this may be a late answer to an earlier question */
     for (unsigned i = 0; i < c->n; i++) {
-        if (c->state[i] == 0 && vi_id_equal(&c->peer[i], &ev->peer)) {
-            struct policy_load l;
-            struct policy_room room;
-            char text[POLICY_WHY + 8];
-            const char *loses;
-            bool slow;
-            int err = decode_as(policy_room, &room, ev->data, ev->err ? 0 : ev->len);
-            snprintf(text, sizeof text, "no: %s", room.why);
-            c->state[i] = -1;
-            if (err || policy_summary_decode(&l, room.summary, room.len))
-                policy_note(g, &ev->peer, "it did not answer");
-            else if (!room.fits)
-                policy_note(g, &ev->peer, room.why[0] ? text : "it has no room now");
-            else if ((loses = pays_not(p, g, &ev->peer, &l)))
-                policy_note(g, &ev->peer, loses);
-            else {
-                slow = payoff_clock_loss(p, g, &ev->peer) > 0;
-                c->state[i] = 1;
-                c->utilisation[i] = place_utilisation(&l, c->needs.kb, c->needs.pct);
-                c->served[i] = job_is_busy(g) ? compare_there(p, g, &l) : 1;
-                c->outlook[i] = compare_outlook(p, g, &l);
-                c->lacks[i] =
-                    ev->lacks > 0 || ev->lacks_kb > 0 || slow || policy_receives(g, &ev->peer);
-                policy_note(g, &ev->peer,
-                            ev->lacks ? "it would fit, but would have to fetch images first"
-                            : ev->lacks_kb
-                                ? "it would fit, but has nothing of its disks from before"
-                            : slow ? "it would fit, but reading the time would be slower there"
-                                   : "it would fit, another is less utilised");
-            }
-        }
-        waiting |= c->state[i] == 0;
+        if (!c->has_answered[i] && vi_id_equal(&c->peer[i], &ev->peer))
+            take_answer(p, g, i, ev);
+        waiting |= !c->has_answered[i];
     }
     if (!waiting)
         policy_decide_move(p, now);

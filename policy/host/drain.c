@@ -29,18 +29,26 @@ static unsigned others_take(struct policy *p, vi_time now)
     return guests;
 }
 
-static unsigned drain_lanes(struct policy *p, vi_time now)
+unsigned policy_departures_most(const struct policy *p)
 {
     unsigned by_dom0 = p->dom0_vcpus / VCPUS_FOR_LANE;
 
     if (p->cfg.departures_max)
-        return (unsigned)fmin(p->cfg.departures_max, fmax(LANES_LEAST, others_take(p, now)));
+        return p->cfg.departures_max;
     /* Whoever limits each migration doesn't want the link filled. */
     if (p->cfg.bandwidth_limit_kbps > 0 || by_dom0 <= LANES_LEAST)
         return LANES_LEAST;
 
-    double lanes = fmin(ceil(payoff_streams_in_uplink(p)), fmin(by_dom0, others_take(p, now)));
+    double lanes = fmin(ceil(payoff_streams_in_uplink(p)), by_dom0);
     return (unsigned)fmax(LANES_LEAST, fmin(lanes, LANES_CHOSEN));
+}
+
+static unsigned drain_lanes(struct policy *p, vi_time now)
+{
+    unsigned most = policy_departures_most(p);
+
+    return most <= LANES_LEAST ? most
+                               : (unsigned)fmin(most, fmax(LANES_LEAST, others_take(p, now)));
 }
 
 /* Other hosts are told soon. */

@@ -104,6 +104,7 @@ struct policy_guest {
     uint32_t cap;                /* in percent of one CPU; 0: none */
     uint32_t cpus;               /* that it may use; 0: all, or not known */
     bool has_whole_pool;         /* those are its CPU pool's, and no affinity narrows them */
+    bool in_other_pool;          /* its CPU pool isn't the one that gets new guests */
     uint64_t cpu_time_ns;        /* since the guest started */
     uint64_t steal_ms;           /* the same: how long its vCPUs have waited, as dom0 saw it */
     uint64_t io_bytes[IO_KINDS]; /* the same */
@@ -184,6 +185,7 @@ struct policy_snapshot {
     unsigned arrivals;
     /* CPU that guests use which aren't among `guests`. Their memory is part of dom0_kb. */
     double unmanaged_pct;
+    double other_pools_pct; /* the part of that of guests with `in_other_pool` */
     const struct policy_unmanaged *unmanaged;
     unsigned n_unmanaged;
     uint32_t dom0_weight, dom0_own_weight; /* 0: not known, so they stay */
@@ -443,6 +445,8 @@ struct policy_claim {
 struct policy_claim policy_claim(const struct policy *p, vi_time now, const struct vi_id *guest);
 /* The same for all guests that are in no environment. */
 double policy_unmanaged_pct(const struct policy *p);
+/* Returns how many guests a drain sends at the same time, if other hosts take that many. */
+unsigned policy_departures_most(const struct policy *p);
 /* Returns how much of a guest's disks its migration copies; 0 if it isn't known here. */
 uint64_t policy_disk_kb(const struct policy *p, const struct vi_id *guest);
 /* Bytes per second that a guest sends and receives, and how many of them are known to be exchanged

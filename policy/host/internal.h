@@ -7,6 +7,7 @@
 #include "peer/base/queue.h"
 #include "policy/host/growth/growth.h"
 #include "policy/host/host.h"
+#include "policy/place/offer.h"
 
 #define EFFECTS 1024
 #define PEAKS   10 /* each has the peak of a tenth of the shrink window */
@@ -273,15 +274,9 @@ struct choosing {
     char motive_text[POLICY_RULE_TEXT]; /* for people; "" for a shortage */
     unsigned n;
     struct vi_id peer[PROBES];
-    int state[PROBES]; /* 0: no answer yet, 1: there is room, -1: there isn't */
-    double utilisation[PROBES];
-    double served[PROBES]; /* compare_there() */
+    bool has_answered[PROBES];
+    struct place_offer offer[PROBES];
     struct policy_outlook outlook[PROBES];
-    double talk[PROBES];         /* bytes per second that the guest exchanges with guests there */
-    unsigned companions[PROBES]; /* guests there that it should be together with */
-    /* some of the guest's images are missing there, or there is no old copy of a disk, or it would
-     * read the time more slowly, or be beside its only replica */
-    bool lacks[PROBES];
     vi_time until;
 };
 
@@ -406,7 +401,7 @@ struct policy {
     vi_time cores_shared_for, cores_again; /* cores.c */
     vi_time speed_again, gather_again;     /* job/speed.c, job/gather.c */
     char rule_text[PLACE_TEXT];
-    struct place_host foreseen[POLICY_PEERS]; /* `peers`, with the guests that a drain has sent */
+    struct place_host foreseen[POLICY_PEERS]; /* peers, with the guests that are sent to them */
     unsigned n_rules, n_places;
     struct policy_rule rules[POLICY_RULES];
     unsigned n_talks;

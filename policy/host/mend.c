@@ -110,6 +110,8 @@ struct place_guest policy_describe(const struct policy *p, const struct guest_st
                                .vcpus = g->in.vcpus,
                                .disk_kb = g->in.space_kb,
                                .pct = needs->pct,
+                               .lasting_pct = g->lasting_pct,
+                               .variance = g->lasting_var,
                                .crowds = needs->crowds,
                                .is_visitor = g->is_visitor,
                                .standby = g->in.swaps_with,

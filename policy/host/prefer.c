@@ -5,7 +5,7 @@
  *
  * Traffic is measured on the environment's Ethernet, as VNET does (Sundararaj, Gupta, Dinda,
  * "Increasing Application Performance in Virtual Environments through Run-Time Inference and
- * Adaptation", HPDC 2005). It decides between hosts whose utilisation is within BAND of the least.
+ * Adaptation", HPDC 2005). It decides between hosts whose utilisations are about equal.
  * It is a reason to migrate only if nothing is short and no rule is broken. The destination must be
  * about as utilised with the guest as this host, or less. And over the horizon it must save SAVES
  * times the bytes that the migration carries:
@@ -24,8 +24,7 @@
 #include "policy/place/served.h"
 #include "policy/host/payoff.h"
 
-#define EQUAL_COST   1.5  /* costs up to this many times the least count as equal */
-#define BAND         0.10 /* utilisations that differ by less count as equal */
+#define EQUAL_COST   1.5 /* costs up to this many times the least count as equal */
 #define SAVES        3.0
 #define GATHER_EVERY VI_MIN
 
@@ -128,58 +127,22 @@ unsigned policy_ask_first(const struct policy *p, const struct guest_state *g, c
     return best;
 }
 
-struct wanted_place {
-    unsigned companions; /* the greatest number on any of these hosts */
-    double served;       /* the most that it gets on one of those */
-    bool ready;          /* one of these hosts lacks nothing: see struct choosing */
-};
-
-static bool fits(const struct choosing *c, unsigned i, const struct wanted_place *w)
-{
-    return c->state[i] == 1 && c->companions[i] == w->companions &&
-           c->served[i] >= SERVED_ENOUGH * w->served && !(w->ready && c->lacks[i]);
-}
-
-static struct wanted_place best_kind(const struct choosing *c)
-{
-    struct wanted_place w = {0};
-    for (unsigned i = 0; i < c->n; i++)
-        if (c->state[i] == 1 && c->companions[i] > w.companions)
-            w.companions = c->companions[i];
-    for (unsigned i = 0; i < c->n; i++)
-        if (fits(c, i, &w))
-            w.served = fmax(w.served, c->served[i]);
-    for (unsigned i = 0; i < c->n; i++)
-        w.ready |= fits(c, i, &w) && !c->lacks[i];
-    return w;
-}
-
 int policy_best_place(const struct choosing *c, char why[POLICY_RULE_TEXT])
 {
-    struct wanted_place w = best_kind(c);
-    double least = INFINITY;
-    int best = -1;
-    for (unsigned i = 0; i < c->n; i++)
-        if (fits(c, i, &w))
-            least = fmin(least, c->utilisation[i]);
-    for (unsigned i = 0; i < c->n; i++) {
-        if (!fits(c, i, &w) || c->utilisation[i] > least + BAND)
-            continue;
-        if (best < 0 || c->talk[i] > c->talk[best] + JOB_TALKS ||
-            (c->talk[i] + JOB_TALKS >= c->talk[best] && c->utilisation[i] < c->utilisation[best]))
-            best = (int)i;
-    }
-    if (best < 0)
+    const struct place_best_offer best = place_best_offer(c->offer, c->n);
+    if (!best.offer)
         return -1;
-    if (w.companions)
+
+    bool talks = best.offer->talk >= JOB_TALKS;
+    if (best.offer->companions)
         snprintf(why, POLICY_RULE_TEXT, "chosen: others that it should be together with are there");
-    else if (c->talk[best] >= JOB_TALKS && c->utilisation[best] > least)
+    else if (talks && !best.is_least_utilised)
         snprintf(why, POLICY_RULE_TEXT, "chosen: the guest exchanges %.1f MB/s with guests there",
-                 c->talk[best] / 1e6);
+                 best.offer->talk / 1e6);
     else
         snprintf(why, POLICY_RULE_TEXT, "chosen: the least utilised of those asked%s",
-                 c->talk[best] >= JOB_TALKS ? ", and it talks with guests there" : "");
-    return best;
+                 talks ? ", and it talks with guests there" : "");
+    return (int)(best.offer - c->offer);
 }
 
 /* ---- moved to whom it talks with ---- */
@@ -215,7 +178,7 @@ static bool no_worse_there(const struct policy *p, const struct guest_state *g,
     policy_needs_of(g, &needs);
     return compare_pace(p, g, &q->load) >= SERVED_ENOUGH &&
            place_utilisation(&q->load, needs.kb, needs.pct) <=
-               place_utilisation(&p->load, 0, 0) + BAND;
+               place_utilisation(&p->load, 0, 0) + PLACE_BAND;
 }
 
 /* Returns the host with guests that it talks with where most traffic would be saved, or NULL if it

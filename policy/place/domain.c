@@ -1,12 +1,15 @@
 /* See domain.h. */
 #include "policy/place/domain.h"
 
+#include <inttypes.h>
 #include <math.h>
+#include <stdio.h>
 
 #include "policy/place/served.h"
 
 #define LEAST_ABROAD 0.65 /* of their demand */
 #define CLEARLY      1.2
+#define ROUNDING_PCT 0.5 /* of a sum of figures from messages */
 
 double place_rank_domain(const struct place_domain *d, uint64_t kb, double pct)
 {
@@ -18,6 +21,29 @@ double place_rank_domain(const struct place_domain *d, uint64_t kb, double pct)
         return served_part(limit_pct, d->claimed_pct + pct);
     return fmax(1, fmin((double)d->free_kb / (double)(kb ? kb : 1024),
                         (limit_pct - d->claimed_pct) / fmax(pct, 1)));
+}
+
+enum place_reason place_filter_lender(const struct place_limits *limits,
+                                      const struct place_limits *total)
+{
+    bool is_within = total->guests <= limits->guests && total->kb <= limits->kb &&
+                     total->pct <= limits->pct + ROUNDING_PCT;
+
+    return is_within ? PLACE_FITS : PLACE_LENDER;
+}
+
+void place_name_limit(const char *domain, const struct place_limits *limits,
+                      const struct place_limits *total, char *why, size_t cap)
+{
+    if (total->guests > limits->guests)
+        snprintf(why, cap, "%s allows %u guest(s), and would have %u", domain, limits->guests,
+                 total->guests);
+    else if (total->kb / 1024 > limits->kb / 1024 || total->pct <= limits->pct)
+        snprintf(why, cap, "%s allows %" PRIu64 " MiB of memory, and would have %" PRIu64, domain,
+                 limits->kb / 1024, total->kb / 1024);
+    else
+        snprintf(why, cap, "%s allows %.4g CPU(s), and would have %.4g", domain, limits->pct / 100,
+                 total->pct / 100);
 }
 
 /* Returns the part of its demand that the slowest guest would get, against that speed, or 0 if a

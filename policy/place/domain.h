@@ -17,6 +17,21 @@ struct place_domain {
  * that all guests there would get, and 0 if the memory lacks. */
 double place_rank_domain(const struct place_domain *d, uint64_t kb, double pct);
 
+/* What a lender allows the guests of one other domain, or what they take. */
+struct place_limits {
+    uint32_t guests;
+    uint64_t kb;
+    double pct;
+};
+
+/* Returns PLACE_LENDER if `total` exceeds a limit, and else PLACE_FITS. Only the lender knows its
+ * limits, and the total of all its hosts. */
+enum place_reason place_filter_lender(const struct place_limits *limits,
+                                      const struct place_limits *total);
+/* Names the first limit that `total` passes, or else that of the CPUs. `domain` is the subject. */
+void place_name_limit(const char *domain, const struct place_limits *limits,
+                      const struct place_limits *total, char *why, size_t cap);
+
 /* The best hosts of one domain, without planned guests. */
 struct place_site {
     unsigned n;

@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "peer/base/amount.h"
 #include "peer/base/array.h"
 #include "peer/base/assert.h"
 #include "policy/place/served.h"
@@ -18,6 +19,16 @@ double place_capacity_pct(const struct policy_load *l)
     return l->pool_cpus ? fmin(l->capacity_pct, 100.0 * l->pool_cpus) : l->capacity_pct;
 }
 
+double place_in_pool_pct(const struct policy_load *l, double demand_pct)
+{
+    return l->pool_cpus ? fmax(0, demand_pct - l->other_pools_pct) : demand_pct;
+}
+
+double place_free_pct(const struct policy_load *l)
+{
+    return served_limit_pct(place_capacity_pct(l)) - place_in_pool_pct(l, l->demand_pct);
+}
+
 double place_claimed_pct(const struct policy_load *l)
 {
     return l->demand_pct + l->dormant_pct;
@@ -26,7 +37,8 @@ double place_claimed_pct(const struct policy_load *l)
 unsigned place_whole_cpus(const struct policy_load *l, double claimed_pct)
 {
     double capacity_pct = place_capacity_pct(l);
-    double free_pct = served_limit_pct(capacity_pct) + TRIFLE_PCT - claimed_pct;
+    double free_pct =
+        served_limit_pct(capacity_pct) + TRIFLE_PCT - place_in_pool_pct(l, claimed_pct);
 
     return (unsigned)fmax(0, fmin(floor(free_pct / 100), ceil(capacity_pct / 100)));
 }
@@ -36,16 +48,21 @@ unsigned place_whole_cpus(const struct policy_load *l, double claimed_pct)
 static bool has_cpu_for(const struct place_guest *g, const struct place_host *h)
 {
     double capacity_pct = place_capacity_pct(&h->load);
+    double demand_pct = place_in_pool_pct(&h->load, h->load.demand_pct);
 
-    return served_fits(capacity_pct, h->load.demand_pct + h->planned * g->pct, g->pct) &&
+    return served_fits(capacity_pct, demand_pct + h->planned * g->pct, g->pct) &&
            served_limit_pct(capacity_pct) >= g->least_pct;
+}
+
+/* Returns the space that the guest's disks take on the host. Its standby has a copy already. */
+static uint64_t disk_kb_on(const struct place_guest *g, const struct place_host *h)
+{
+    return !vi_id_is_zero(&g->standby) && vi_id_equal(&g->standby, &h->id) ? 0 : g->disk_kb;
 }
 
 static bool has_disk_space_for(const struct place_guest *g, const struct place_host *h)
 {
-    bool has_copy = !vi_id_is_zero(&g->standby) && vi_id_equal(&g->standby, &h->id);
-
-    return has_copy || !h->load.disk_known || h->load.disk_free_kb >= (h->planned + 1) * g->disk_kb;
+    return !h->load.disk_known || h->load.disk_free_kb >= (h->planned + 1) * disk_kb_on(g, h);
 }
 
 struct place_verdict place_permits(const struct place_guest *g, const struct place_host *h)
@@ -89,6 +106,25 @@ bool place_fits(const struct place_guest *g, const struct place_host *h)
 bool place_is_lasting(enum place_reason reason)
 {
     return reason >= PLACE_DISK;
+}
+
+/* ---- a decision's own effects ---- */
+
+void place_add(struct place_host *h, const struct place_guest *g)
+{
+    struct policy_load *l = &h->load;
+
+    l->free_kb = vi_excess(l->free_kb, g->kb);
+    l->disk_free_kb = vi_excess(l->disk_free_kb, disk_kb_on(g, h));
+    l->demand_pct += g->pct;
+    l->lasting_pct += g->lasting_pct;
+    l->spread_pct = sqrt(l->spread_pct * l->spread_pct + g->variance);
+}
+
+void place_remove(struct place_host *h, const struct place_guest *g)
+{
+    h->load.free_kb += g->kb;
+    h->load.demand_pct -= g->pct;
 }
 
 /* ---- in words ---- */

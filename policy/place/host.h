@@ -52,6 +52,8 @@ struct policy_load {
 
     /* The CPUs of the pool in which guests are created. 0: the pool has all CPUs. */
     uint32_t pool_cpus;
+    double other_pools_pct; /* the part of the demand that guests in other CPU pools have */
+
     bool disk_known; /* the next field is valid */
     uint64_t disk_free_kb;
     bool has_failed; /* the host has just failed to create a guest, so it is chosen last */
@@ -72,6 +74,10 @@ const char *policy_saturated(const struct policy_load *l);
 
 /* Returns the CPU that a further guest and the host's others can share, within its CPU pool. */
 double place_capacity_pct(const struct policy_load *l);
+/* Returns the part of a host's demand, present or expected, that is in that pool. */
+double place_in_pool_pct(const struct policy_load *l, double demand_pct);
+/* Returns the demand that still fits into that pool. It is negative if the pool is overloaded. */
+double place_free_pct(const struct policy_load *l);
 /* Returns the CPU that a host's guests want, or may soon want. */
 double place_claimed_pct(const struct policy_load *l);
 /* Returns the whole CPUs of the host's CPU pool that are left beside `claimed_pct`. */

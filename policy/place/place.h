@@ -42,10 +42,12 @@ struct place_exclusion {
 struct place_guest {
     uint64_t kb;
     unsigned vcpus;
-    uint64_t disk_kb; /* the space that its disks take on a new host */
-    double pct;       /* the CPU that must be free */
-    double least_pct; /* the least capacity, even of an idle host */
-    bool crowds;      /* the guest also goes to a host without that much CPU */
+    uint64_t disk_kb;             /* the space that its disks take on a new host */
+    double pct;                   /* the CPU that must be free */
+    double least_pct;             /* the least capacity, even of an idle host */
+    double lasting_pct, variance; /* the mean and the variance that are expected of its demand */
+    bool needs_pool;              /* a standby without a disk pool would lose its snapshots */
+    bool crowds;                  /* the guest also goes to a host without that much CPU */
     bool is_visitor;
     unsigned arrivals_max; /* a host that receives so many guests takes no further one */
     struct vi_id standby;  /* has a copy of its disks, and so is chosen first */
@@ -77,6 +79,11 @@ bool place_fits(const struct place_guest *g, const struct place_host *h);
 /* Returns whether the reason outlasts the host's load. */
 bool place_is_lasting(enum place_reason reason);
 
+/* Counts a guest on a host, so that the same decision finds less room for the next one. */
+void place_add(struct place_host *h, const struct place_guest *g);
+/* Gives a host the memory and the CPU of a guest that leaves. Its disks may stay. */
+void place_remove(struct place_host *h, const struct place_guest *g);
+
 /* Returns the sentence about a host, in which "it" is the host and "there" its place. */
 const char *place_reason_text(enum place_reason reason);
 /* Returns the most exact sentence for a verdict, which may be `out`, or NULL for PLACE_FITS. */
@@ -93,6 +100,11 @@ place_ranking place_by_utilisation;
 place_ranking place_by_pace;
 /* For a guest that is off, or that goes wherever it can. */
 place_ranking place_by_memory;
+/* For an environment that arrives: the faster host, and then the one where the guest fits more
+ * often. The guest needs both memory and CPU. */
+place_ranking place_by_speed;
+/* For a guest that makes room: the host where it fits least often, so that others become free. */
+place_ranking place_by_tightest_fit;
 
 /* What counts before any ranking. The first is best. */
 enum place_tier { PLACE_TIER_STANDBY, PLACE_TIER_USUAL, PLACE_TIER_RECEIVER, PLACE_TIER_FAILED };
@@ -113,6 +125,11 @@ struct place_choice place_choose(const struct place_guest *g, struct place_host 
  * poor host while a better one is only busy. */
 struct place_choice place_for_drain(const struct place_guest *g, struct place_host *hosts,
                                     unsigned n, bool may_wait);
+
+/* Enters a host into a list of at most `most` that are worth asking about a new guest, the best
+ * first. Summaries are old, so no host is refused. Returns the list's new length. */
+unsigned place_shortlist(const struct place_guest *g, const struct place_host *h,
+                         struct place_host *list, unsigned n, unsigned most);
 
 /* Returns how utilised a host would be with a guest: by memory or CPU, whichever is higher. */
 double place_utilisation(const struct policy_load *l, uint64_t kb, double pct);

@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "peer/base/assert.h"
 #include "policy/place/served.h"
 
 #define IDLE_GUESTS_PCT 50.0 /* so much sharing of cores decides nothing */
@@ -15,7 +16,7 @@ double place_utilisation(const struct policy_load *l, uint64_t kb, double pct)
     double capacity_pct = place_capacity_pct(l);
     double demand_pct = l->lasting_known ? l->lasting_pct + l->spread_pct : l->demand_pct;
     double memory = l->total_kb ? (double)(l->total_kb - l->free_kb + kb) / (double)l->total_kb : 1;
-    double cpu = capacity_pct > 0 ? (demand_pct + pct) / capacity_pct : 1;
+    double cpu = capacity_pct > 0 ? (place_in_pool_pct(l, demand_pct) + pct) / capacity_pct : 1;
 
     return fmax(fmax(memory, cpu), policy_saturated(l) ? 1 : 0);
 }
@@ -54,12 +55,37 @@ bool place_by_memory(const struct place_guest *g, const struct place_host *a,
     return a->load.free_kb - a->planned * g->kb > b->load.free_kb - b->planned * g->kb;
 }
 
+/* ---- for an environment that arrives ---- */
+
+static double times_it_fits(const struct place_guest *g, const struct policy_load *l)
+{
+    VI_ASSERT(g->kb > 0 && g->pct > 0);
+    return fmin((double)l->free_kb / (double)g->kb, place_free_pct(l) / g->pct);
+}
+
+bool place_by_speed(const struct place_guest *g, const struct place_host *a,
+                    const struct place_host *b)
+{
+    double faster = served_speed(a->load.speed, b->load.speed);
+
+    if (faster > 1 || faster < 1)
+        return faster > 1;
+    return times_it_fits(g, &a->load) > times_it_fits(g, &b->load);
+}
+
+bool place_by_tightest_fit(const struct place_guest *g, const struct place_host *a,
+                           const struct place_host *b)
+{
+    return times_it_fits(g, &a->load) < times_it_fits(g, &b->load);
+}
+
 /* ---- for a guest that is about to start ---- */
 
 /* A host whose disk or uplink is saturated counts as busy, so it is chosen late. */
 static double claimed_with(const struct place_guest *g, const struct place_host *h)
 {
-    return place_claimed_pct(&h->load) + (policy_saturated(&h->load) ? h->load.capacity_pct : 0) +
+    return place_in_pool_pct(&h->load, place_claimed_pct(&h->load)) +
+           (policy_saturated(&h->load) ? h->load.capacity_pct : 0) +
            (h->planned + 1) * 100.0 * g->vcpus;
 }
 
@@ -193,4 +219,32 @@ struct place_choice place_for_drain(const struct place_guest *g, struct place_ho
     if (may_wait && is_poor && c.busy && place_is_better(g, c.busy, c.host, ranking))
         c.host = NULL;
     return c;
+}
+
+static bool is_asked_before(const struct place_guest *g, const struct place_host *a,
+                            const struct place_host *b)
+{
+    bool is_better = place_is_better(g, a, b, place_by_pace);
+
+    if (a->load.free_kb >= g->kb && b->load.free_kb >= g->kb &&
+        is_better != place_is_better(g, b, a, place_by_pace))
+        return is_better;
+    if (a->load.free_kb != b->load.free_kb)
+        return a->load.free_kb > b->load.free_kb;
+    return vi_id_compare(&a->id, &b->id) < 0;
+}
+
+/* Speeds that are nearly equal make no order for qsort(), so this is an insertion sort. */
+unsigned place_shortlist(const struct place_guest *g, const struct place_host *h,
+                         struct place_host *list, unsigned n, unsigned most)
+{
+    unsigned at = n;
+
+    VI_ASSERT(n <= most);
+    for (; at > 0 && is_asked_before(g, h, &list[at - 1]); at--)
+        if (at < most)
+            list[at] = list[at - 1];
+    if (at < most)
+        list[at] = *h;
+    return n + (n < most);
 }

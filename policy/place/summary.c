@@ -21,11 +21,12 @@ enum { DETAILS_SHIFT = 32, YIELD_SHIFT = 8, YIELD_MASK = 127, NODE_SHIFT = 15, N
 enum { NODE_FREE_SHIFT = 24 }; /* in 255ths of the memory */
 /* The field `storage`. */
 enum { HAS_POOL = 1, HAS_FAILED = 2, DISK_SHIFT = 2, POOL_CPUS_SHIFT = 10, POOL_CPUS_MASK = 4095 };
-#define DISK_STEPS      8    /* for a factor of two */
-#define CPU_SPEED_LEAST 32.0 /* MHz, on a logarithmic scale */
-#define CPU_SPEED_STEPS 24   /* for a factor of two */
-#define DORMANT_PARTS   64   /* of the capacity */
-#define YIELDING_PARTS  127  /* of the demand; so many take one byte */
+enum { OTHER_POOLS_SHIFT = 22 }; /* in 255ths of the demand */
+#define DISK_STEPS      8        /* for a factor of two */
+#define CPU_SPEED_LEAST 32.0     /* MHz, on a logarithmic scale */
+#define CPU_SPEED_STEPS 24       /* for a factor of two */
+#define DORMANT_PARTS   64       /* of the capacity */
+#define YIELDING_PARTS  127      /* of the demand; so many take one byte */
 #define SPREAD_PARTS    40
 #define MOST_MIB        ((uint64_t)1 << 30) /* one pebibyte */
 #define MOST_PCT        ((uint64_t)100 * 65536)
@@ -135,9 +136,11 @@ static uint64_t pack_storage(const struct policy_load *l)
 {
     double steps = 1 + ceil(DISK_STEPS * log2(fmax(1, (double)l->disk_free_kb / 1024)));
     uint64_t disk = l->disk_known && steps <= BYTE_MOST ? (uint64_t)steps : 0;
+    double other_pools = l->demand_pct > 0 ? fmin(1, l->other_pools_pct / l->demand_pct) : 0;
 
     return (l->has_pool ? HAS_POOL : 0U) | (l->has_failed ? HAS_FAILED : 0U) | disk << DISK_SHIFT |
-           vi_lesser(l->pool_cpus, POOL_CPUS_MASK) << POOL_CPUS_SHIFT;
+           vi_lesser(l->pool_cpus, POOL_CPUS_MASK) << POOL_CPUS_SHIFT |
+           (uint64_t)lround(other_pools * BYTE_MOST) << OTHER_POOLS_SHIFT;
 }
 
 static void unpack_storage(struct policy_load *l, uint64_t all)
@@ -149,6 +152,7 @@ static void unpack_storage(struct policy_load *l, uint64_t all)
     l->disk_known = steps > 0;
     l->disk_free_kb = l->disk_known ? (uint64_t)ceil(1024 * exp2((steps - 1) / DISK_STEPS)) : 0;
     l->pool_cpus = all >> POOL_CPUS_SHIFT & POOL_CPUS_MASK;
+    l->other_pools_pct = (double)(all >> OTHER_POOLS_SHIFT & BYTE_MOST) * l->demand_pct / BYTE_MOST;
 }
 
 int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)

@@ -492,12 +492,7 @@ static void await_memory(struct decision *d)
 
 /* ---- jobs whose nodes are to come ---- */
 
-static bool is_within(const struct envmove_limits *sum, const struct envmove_limits *limits)
-{
-    return sum->guests <= limits->guests && sum->kb <= limits->kb && sum->pct <= limits->pct;
-}
-
-static void add_size(struct envmove_limits *sum, const struct turn_job *j, bool has_cpus)
+static void add_size(struct place_limits *sum, const struct turn_job *j, bool has_cpus)
 {
     sum->guests += j->shape.nodes;
     sum->kb += j->shape.nodes * j->shape.node_kb;
@@ -507,17 +502,17 @@ static void add_size(struct envmove_limits *sum, const struct turn_job *j, bool 
 /* The leases of its nodes count its home's other guests, too. */
 static bool exceeds_limits(const struct turn_book *b, struct turn_job *j)
 {
-    struct envmove_limits sum = {0};
+    struct place_limits sum = {0};
 
     add_size(&sum, j, true);
-    bool fits_alone = is_within(&sum, &j->is.limits);
+    bool fits_alone = !place_filter_lender(&j->is.limits, &sum);
     for (unsigned i = 0; i < b->n_jobs; i++) {
         const struct turn_job *o = b->order[i];
 
         if (o != j && (o->shape.running || o->is_planned) && vi_id_equal(&o->is.home, &j->is.home))
             add_size(&sum, o, o->shape.is_active || o->is_planned);
     }
-    if (is_within(&sum, &j->is.limits))
+    if (!place_filter_lender(&j->is.limits, &sum))
         return false;
 
     j->why = TURN_WHY_LIMITS;

@@ -32,7 +32,7 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
     (void)id;
     memset(out, 0, sizeof *out);
     out->allowed = true;
-    out->limits = (struct envmove_limits){.guests = 8, .kb = 1 << 24, .pct = 1000};
+    out->limits = (struct place_limits){.guests = 8, .kb = 1 << 24, .pct = 1000};
     return true;
 }
 
@@ -66,8 +66,8 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
     (void)arg;
     (void)home;
     memset(out, 0, sizeof *out);
-    out->total_kb = 1 << 23;
-    out->capacity_pct = 400;
+    out->load.total_kb = 1 << 23;
+    out->load.capacity_pct = 400;
     out->free_kb = 1 << 22;
     out->free_pct = 200;
     out->n = 1;

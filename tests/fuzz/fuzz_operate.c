@@ -19,7 +19,8 @@ static void view(const uint8_t *data, size_t size)
     int len;
     if (hostview_decode(&a, data, size))
         return;
-    if (a.n > HOSTVIEW_PAGE || a.first + a.n > a.host.guests || a.host.guests > HOSTVIEW_GUESTS)
+    if (a.n > HOSTVIEW_PAGE || a.first + a.n > a.host.load.guests ||
+        a.host.load.guests > HOSTVIEW_GUESTS)
         abort();
     memset(all, 0, sizeof all);
     memcpy(&all[a.first], a.guest, a.n * sizeof all[0]);

@@ -29,7 +29,7 @@ PUBLIC = {
     "gossip": {"extras.h", "gossip.h", "member_meta.h"},
     "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/pack": {"message.h", "packer.h", "spares.h", "unpacker.h"},
     "overlay/bulk": {"leftovers.h"},
-    "policy": {"policy.h"}, "policy/place": {"request.h", "domain.h", "blocks.h"}, "policy/host": {"standby.h"}, "policy/handover": set(), "policy/envmove": set(), "policy/turns": {"request.h", "turns.h"},
+    "policy": {"policy.h"}, "policy/place": {"request.h", "domain.h", "blocks.h", "host.h", "standby.h"}, "policy/host": {"standby.h"}, "policy/handover": set(), "policy/envmove": set(), "policy/turns": {"request.h", "turns.h"},
     "policy/survive": {"survive.h"},
     "xen": {"hypervisor.h", "reply.h", "fencing.h", "grub.h", "quiesce.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "start_rules.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "identity.h", "inspect.h", "orphan.h", "verify.h", "point.h", "snap.h", "disk.h", "disks.h", "record.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h", "cfg.h"}, "xen/simulated": {"simulated.h"},

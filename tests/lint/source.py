@@ -38,8 +38,8 @@ OF_MATCHER = re.compile(r"\b(policy_rule_against|place_by_\w+)\s*\(")
 FILTERS = re.compile(r"\b(place_filter|place_fits|place_permits|place_is_better|place_request_filter|place_slots)\s*\(")
 COMPARES_MEMORY = re.compile(r"(?<!\bp->)load(\.|->)free_kb\s*[<>]=?\s")  # p->load is the policy's own host
 CHOOSERS = ("policy/plan.c", "policy/envmove/plan.c", "policy/sleep/plan.c", "policy/turns/",
-            *(f"policy/host/{name}.c" for name in "destination drain order pack seek whynot growth/borrowed job/gather".split()),
-            *(f"peer/daemon/{name}.c" for name in ("places/rules", "protect/hosts", "provision/visitors")),
+            *(f"policy/host/{name}.c" for name in "destination drain order seek whynot growth/borrowed job/gather".split()),
+            *(f"peer/daemon/{name}.c" for name in ("places/rules", "provision/visitors")),
             "peer/daemon/provision/place/")
 
 MAX_FILE, MAX_FUNCTION, MAX_LINE = 800, 70, 100

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""mutants.py [handover|envmove|hostile|sizes|weeks|survive] ...: deliberately broken policies, each of which its test below build/tests must catch;
+"""mutants.py [agreement|handover|envmove|hostile|sizes|weeks|survive] ...: deliberately broken policies, each of which its test below build/tests must catch;
 without arguments all of them (handover's take many minutes). SEEDS=400: of envmove and hostile.
 
 A variant is one or more places in the sources changed, compiled alone and linked in front of build/libviolin.a; it is caught if
@@ -53,12 +53,12 @@ HANDOVER = [
 ]
 ENVMOVE = [
     ("an ordered move is undone", "policy/envmove/census.c", "t->is.by_policy && !abroad->by_order", "!abroad->by_order"),
-    ("a moment of capacity is enough", "policy/envmove/census.c", "fmax((double)s->cfg.cooldown, copy)", "0 * copy"),
+    ("a moment of capacity is enough", "policy/envmove/census.c", "fmax((double)cfg->cooldown, copy)", "0 * copy"),
     ("the policy moves a part", "policy/envmove/lead.c", "all.guests > l->plan.n ?", "false ?"),
     ("leases are not counted against each other", "policy/envmove/lease.c",
      "(void)envmove_leased(s, &kb, &pct);\n    return s->cfg.hooks.can_take(", "kb = 0, pct = 0;\n    return s->cfg.hooks.can_take("),
     ("a lease without a term", "policy/envmove/lease.c", "here(s, &e->guest) || now >= e->until", "here(s, &e->guest)"),
-    ("limits are not looked at", "policy/envmove/room.c", "return r->at_home || (", "return r->at_home || r->round < 9 || ("),
+    ("limits are not looked at", "policy/envmove/room.c", "return r->at_home || !place", "return r->at_home || r->round < 9 || !place"),
     ("nobody takes over", "policy/envmove/lead.c", "if (unfinished(m, from))\n            envmove_taking_over(s, now, from, m);", ""),
     ("who takes over forgets that GO was said", "policy/envmove/going.c", "l->moved_any = true; /* GO was said */", "",
      "policy/envmove/going.c", "l->moved_any = m->flag;", "l->moved_any = false;"),
@@ -150,7 +150,19 @@ SURVIVE = [
      "r->quorum_at - v->heard > SILENT_TENURES * s->cfg.tenure", "false"),
 ]
 # Of each test: its variants, and the environments that it is run with until one fails.
+# What callers did while each had a chooser of its own.
+AGREEMENT = [
+    ("the plan ranks hosts without the guest's vCPUs, standby and replica", "policy/plan.c", "struct place_guest asks = g->asks;",
+     "struct place_guest asks = {.disk_kb = g->asks.disk_kb};"),
+    ("the plan sends two guests at a time, whatever the drain does", "policy/plan.c", "told ? told : USUAL_DEPARTURES", "USUAL_DEPARTURES"),
+    ("no chooser knows disk space", "policy/host/mend.c", ".disk_kb = g->in.space_kb,", ""),
+    ("a drain knows neither rules nor CPU features", "policy/host/drain.c", "place_for_drain(&asks,",
+     "place_for_drain(&(struct place_guest){asks.kb, .disk_kb = asks.disk_kb, .crowds = true, .env = asks.env},"),
+    ("packing looks only at the load", "policy/place/pack.c", "place_filter(g, h).reason", "h->load.free_kb < g->kb ? PLACE_MEMORY : PLACE_FITS"),
+    ("a standby needs only memory", "policy/place/standby.c", "!place_fits(&without_cpu, h)", "h->load.free_kb < g->kb"),
+]
 TESTS = {
+    "agreement": (AGREEMENT, [{}]),
     "handover": (HANDOVER, [{"ONLY": part, "PAIRS": pairs} for part, pairs in (("disk", "0"), ("back", "0"), ("stale", "0"), ("disk", "1"))]),
     "envmove": (ENVMOVE, [{"SEEDS": SEEDS}]),
     "hostile": (HOSTILE, [{"SEEDS": SEEDS}]),
@@ -159,7 +171,7 @@ TESTS = {
     "weeks": (WEEKS, [{"SEEDS": "1", "SEED": str(seed)} for seed in range(1, 41)]),
 }
 # Where a test's main file is, if its folder has another name, and what the linker must know.
-FOLDER = {"sizes": "peers"}
+MAIN = {"sizes": "sim/peers/sizes_main", "agreement": "unit/policy/place/test_agreement"}
 LAB = [path for folder in ("tests/sim/orders", "tests/sim/weeks", "statics/**") for path in glob.glob(f"{BUILD}/obj/{folder}/*.o", recursive=True)
        if not path.endswith(("_main.o", "/requests.o"))]
 LINK = {"weeks": [f"-Wl,@{BUILD}/tests/weeks.wrapped", *(f"-Wl,--wrap={f}_step" for f in ("gossip", "mesh", "switch")), *LAB],
@@ -189,8 +201,8 @@ def build(test, texts, out):
         objects.append(path[:-2] + ".o")
         subprocess.run([*CC, "-std=c11", "-D_GNU_SOURCE", "-DLIBXL_API_VERSION=0x041400", "-O2", "-I.", "-w", "-c", path, "-o",
                         objects[-1]], cwd=ROOT, check=True)
-    exe = os.path.join(out, test)
-    subprocess.run([*CC, "-o", exe, *LINK.get(test, []), os.path.join(BUILD, f"obj/tests/sim/{FOLDER.get(test, test)}/{test}_main.o"), *objects,
+    exe, main_file = os.path.join(out, test), MAIN.get(test, f"sim/{test}/{test}_main")
+    subprocess.run([*CC, "-o", exe, *LINK.get(test, []), f"{BUILD}/obj/tests/{main_file}.o", *objects,
                     os.path.join(BUILD, "libsim.a"), os.path.join(BUILD, "libviolin.a"), *STATIC.get(test, []), *LIBS], cwd=ROOT, check=True)
     return exe
 
@@ -198,10 +210,11 @@ def build(test, texts, out):
 def failure(exe, environment):
     """What the test says when it fails; None."""
     try:
-        r = subprocess.run([exe], cwd=ROOT, env=dict(os.environ, **environment), stdout=subprocess.PIPE, timeout=1800)
+        r = subprocess.run([exe], cwd=ROOT, env=dict(os.environ, **environment), stdout=subprocess.PIPE,
+                           stderr=subprocess.STDOUT if exe.endswith("agreement") else None, timeout=1800)
     except subprocess.TimeoutExpired:
         return "it never ends"
-    lines = [l for l in r.stdout.decode(errors="replace").splitlines() if l.startswith("SEED=") or "CASE=" in l or "fails" in l]
+    lines = [l for l in r.stdout.decode(errors="replace").splitlines() if l.startswith(("SEED=", "ERROR: ")) or "CASE=" in l or "fails" in l]
     return (lines[0].strip() if lines else "it does not say why") if r.returncode else None
 
 

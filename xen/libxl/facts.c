@@ -296,6 +296,7 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     g->is_spread = dom->pins.is_allowed;
     g->cpus = dom->pins.cpus;
     g->has_whole_pool = dom->pins.has_whole_pool;
+    g->in_other_pool = info->cpupool != 0;
     g->steal_ns = dom->steal.ns;
     g->restarts_at_crash = st->restarts_at_crash;
     g->unread = !st->read_at;

@@ -153,7 +153,8 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
             F_BOOL(hv_guest, is_spread),
             F_UINT(hv_guest, cpus, CPUS_MAX),
             F_BOOL(hv_guest, has_whole_pool),
-            F_OPTIONAL(F_BOOL(hv_guest, cannot_park))))));
+            F_OPTIONAL(F_BOOL(hv_guest, cannot_park),
+                F_OPTIONAL(F_BOOL(hv_guest, in_other_pool)))))));
 
 const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_event, kind, HV_EV_UPDATE_IGNORED),

@@ -54,13 +54,13 @@ static void write_host(struct daemon *d, struct vi_writer *w, const struct place
     vi_open_map(w);
     put_text(w, "host", x->name);
     put_id(w, "id", &x->id);
-    put_text(w, "mode", h->paused ? "paused" : h->observes ? "observe" : "auto");
-    put_text(w, "draining", h->drained ? "drained" : h->draining ? "yes" : "no");
-    put_number(w, "cpu_wanted_pct", h->demand_pct);
-    put_number(w, "cpu_capacity_pct", h->capacity_pct);
-    put_number(w, "memory_total_mib", MIB(h->total_kb));
-    put_number(w, "memory_free_mib", MIB(h->free_kb));
-    put_uint(w, "arriving", h->arrivals);
+    put_text(w, "mode", h->load.paused ? "paused" : h->load.observes ? "observe" : "auto");
+    put_text(w, "draining", h->load.drained ? "drained" : h->load.draining ? "yes" : "no");
+    put_number(w, "cpu_wanted_pct", h->load.demand_pct);
+    put_number(w, "cpu_capacity_pct", h->load.capacity_pct);
+    put_number(w, "memory_total_mib", MIB(h->load.total_kb));
+    put_number(w, "memory_free_mib", MIB(h->load.free_kb));
+    put_uint(w, "arriving", h->load.arrivals);
     put_array_of(w, "guests", n);
     for (unsigned i = 0; i < n; i++)
         write_guest(d, w, &x->guest[i],

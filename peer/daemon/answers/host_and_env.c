@@ -109,14 +109,14 @@ static unsigned whys_of(struct daemon *d, const struct places_host *v, char out[
     if (bottleneck)
         snprintf(out[n++], WHY, "the data path is the bottleneck: %s. %s", bottleneck,
                  ethernet_bottleneck_remedy(d));
-    if (h->draining)
+    if (h->load.draining)
         snprintf(out[n++], WHY,
-                 h->drained ? "it is drained: none of its guests is left, and it takes none"
-                            : "it is being drained: its guests leave, and it takes none");
-    if (h->paused)
+                 h->load.drained ? "it is drained: none of its guests is left, and it takes none"
+                                 : "it is being drained: its guests leave, and it takes none");
+    if (h->load.paused)
         snprintf(out[n++], WHY,
                  "its policy is paused: it changes no guest and migrates none by itself");
-    else if (h->observes)
+    else if (h->load.observes)
         snprintf(
             out[n++], WHY,
             "it is in mode observe, so it only says what it would do; see `violin todo` there");
@@ -143,13 +143,13 @@ static unsigned whys_of(struct daemon *d, const struct places_host *v, char out[
 static void write_takes(struct vi_writer *w, const struct hostview *h,
                         const struct policy_load *load)
 {
-    double cpu = h->capacity_pct - h->demand_pct;
-    const char *why = h->draining ? "it is being drained"
-                      : h->arrivals >= h->arrivals_most
+    double cpu = h->load.capacity_pct - h->load.demand_pct;
+    const char *why = h->load.draining ? "it is being drained"
+                      : h->load.arrivals >= h->arrivals_most
                           ? "it takes no more guests at once than are arriving already"
                           : policy_saturated(load);
     put_map(w, "takes");
-    put_number(w, "memory_mib", why ? 0 : MIB(h->free_kb));
+    put_number(w, "memory_mib", why ? 0 : MIB(h->load.free_kb));
     put_number(w, "cpu_pct", why || cpu < 0 ? 0 : cpu);
     put_text_if_any(w, "why_not", why);
     vi_close(w);
@@ -179,17 +179,23 @@ static void explain_host(struct places_hosts *v)
     load = policy_load_of(d, &x->id);
     struct vi_writer *w = rpc_begin_map(q->call);
     put_text(w, "host", x->name);
-    put_text(w, "mode", x->host.paused ? "paused" : x->host.observes ? "observe" : "auto");
-    put_text(w, "draining", x->host.drained ? "drained" : x->host.draining ? "yes" : "no");
-    put_number(w, "cpu_wanted_pct", x->host.demand_pct);
-    put_number(w, "cpu_capacity_pct", x->host.capacity_pct);
-    put_number(w, "memory_total_mib", MIB(x->host.total_kb));
-    put_number(w, "memory_free_mib", MIB(x->host.free_kb));
+    put_text(w, "mode",
+             x->host.load.paused     ? "paused"
+             : x->host.load.observes ? "observe"
+                                     : "auto");
+    put_text(w, "draining",
+             x->host.load.drained    ? "drained"
+             : x->host.load.draining ? "yes"
+                                     : "no");
+    put_number(w, "cpu_wanted_pct", x->host.load.demand_pct);
+    put_number(w, "cpu_capacity_pct", x->host.load.capacity_pct);
+    put_number(w, "memory_total_mib", MIB(x->host.load.total_kb));
+    put_number(w, "memory_free_mib", MIB(x->host.load.free_kb));
     if (own)
         policy_write_headroom(d, w);
     put_number(w, "range_low", x->host.range_low);
     put_number(w, "range_high", x->host.range_high);
-    put_uint(w, "arriving", x->host.arrivals);
+    put_uint(w, "arriving", x->host.load.arrivals);
     put_uint(w, "arriving_most", x->host.arrivals_most);
     policy_io_write(w, &load);
     write_takes(w, &x->host, &load);

@@ -47,6 +47,7 @@ static void take_host(struct daemon *d, struct planning *p, const struct places_
     struct plan_host *h = &p->plan.host[at];
     h->is = places_host_of(d, v);
     h->known = v->known;
+    h->departures_most = v->host.departures_most;
     if (!v->known)
         return;
     h->is.load.guests = 0;
@@ -149,7 +150,7 @@ static bool change_guest(struct question *q, const struct places_hosts *v, struc
              "%s can only grow to %.0f MiB: for more, raise maxmem= in its configuration and "
              "restart it",
              p->guest[g - p->plan.guest]->name, (double)p->guest[g - p->plan.guest]->max_kb / 1024);
-    if (p->plan.host[g->host].known && v->view[g->host].host.observes)
+    if (p->plan.host[g->host].known && v->view[g->host].host.load.observes)
         note(q, "%s is in mode observe: it would only suggest these migrations",
              v->view[g->host].name);
     return true;

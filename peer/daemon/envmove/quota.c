@@ -43,9 +43,9 @@ struct claim {
     enum claim_state state;
     struct vi_id uuid, home;
     vi_time decided;
-    uint64_t trust;              /* the version of the limits then */
-    struct env_ordered adds;     /* a new guest; zeros for a start */
-    struct envmove_limits total; /* of its domain, with it */
+    uint64_t trust;            /* the version of the limits then */
+    struct env_ordered adds;   /* a new guest; zeros for a start */
+    struct place_limits total; /* of its domain, with it */
 };
 
 /* For all nodes of one order. It counts only against other orders, since the nodes' claims would
@@ -123,7 +123,7 @@ static struct claim *claim_of(struct quotas *q, const struct vi_id *guest)
     return NULL;
 }
 
-static void add_size(struct envmove_limits *sum, const struct env_ordered *o)
+static void add_size(struct place_limits *sum, const struct env_ordered *o)
 {
     sum->guests += o->guests;
     sum->kb += o->kb;
@@ -132,7 +132,7 @@ static void add_size(struct envmove_limits *sum, const struct env_ordered *o)
 
 /* Adds the guests that are about to be made. */
 static void add_ordered(struct daemon *d, const struct vi_id *home, enum claim_state least,
-                        struct envmove_limits *sum)
+                        struct place_limits *sum)
 {
     const struct claim *claims = d->envmove->quotas->claim;
 
@@ -147,7 +147,7 @@ static void add_ordered(struct daemon *d, const struct vi_id *home, enum claim_s
 /* Adds the guests that don't run yet, but are about to. `least` is the first state of a claim that
  * counts. */
 static void add_starting(struct daemon *d, const struct vi_id *home, enum claim_state least,
-                         struct envmove_limits *sum)
+                         struct place_limits *sum)
 {
     const struct kept_guest *g;
     struct hv_description desc;
@@ -168,10 +168,10 @@ static void add_starting(struct daemon *d, const struct vi_id *home, enum claim_
     }
 }
 
-static struct envmove_limits promised(struct daemon *d, const struct vi_id *home,
-                                      enum claim_state least)
+static struct place_limits promised(struct daemon *d, const struct vi_id *home,
+                                    enum claim_state least)
 {
-    struct envmove_limits leased = {0};
+    struct place_limits leased = {0};
 
     envmove_lease_of_home(d->envmove->core, home, &leased);
     add_starting(d, home, least, &leased);
@@ -183,8 +183,8 @@ static struct envmove_limits promised(struct daemon *d, const struct vi_id *home
 /* A guest that has come since the latest round counts with what it has. */
 static struct holding held_here(struct daemon *d, const struct vi_id *home, enum claim_state least)
 {
-    struct envmove_limits coming = promised(d, home, least);
-    struct envmove_limits ordered = {0};
+    struct place_limits coming = promised(d, home, least);
+    struct place_limits ordered = {0};
     struct vi_id key;
 
     add_ordered(d, home, least, &ordered);
@@ -221,7 +221,7 @@ int quotas_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *ou
     return codec_encode(&use_codec, &held, out, CALL_BODY_MAX);
 }
 
-void quotas_add_granted(struct daemon *d, const struct vi_id *home, struct envmove_limits *sum)
+void quotas_add_granted(struct daemon *d, const struct vi_id *home, struct place_limits *sum)
 {
     const struct quotas *q = d->envmove->quotas;
 
@@ -279,12 +279,17 @@ static struct claim verdict_on(struct daemon *d, const struct vi_id *guest,
     return wanted;
 }
 
-static void name_limit(const char *domain, const struct federation_limits *l,
-                       const struct envmove_limits *total, char why[ENVMOVE_WHY])
+static struct place_limits limits_of(const struct federation_limits *l)
 {
-    const struct envmove_limits most = {l->guests, (uint64_t)l->memory_mib * 1024, l->cpu_pct};
+    return (struct place_limits){l->guests, (uint64_t)l->memory_mib * 1024, l->cpu_pct};
+}
 
-    envmove_name_limit(domain, &most, total, why, ENVMOVE_WHY);
+static void name_limit(const char *domain, const struct federation_limits *l,
+                       const struct place_limits *total, char why[ENVMOVE_WHY])
+{
+    const struct place_limits most = limits_of(l);
+
+    place_name_limit(domain, &most, total, why, ENVMOVE_WHY);
 }
 
 int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, size_t cap)
@@ -314,14 +319,17 @@ int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, siz
 
 /* Caps keep running guests within the limit for CPU. New ones would gain nothing by being capped.
  */
-static bool exceeds(const struct federation_limits *l, const struct envmove_limits *total,
+static bool exceeds(const struct federation_limits *l, const struct place_limits *total,
                     bool is_new)
 {
-    return total->guests > l->guests || total->kb / 1024 > l->memory_mib ||
-           (is_new && served_part(l->cpu_pct, total->pct) < SERVED_ENOUGH);
+    const struct place_limits most = limits_of(l);
+    const struct place_limits counted = {total->guests, total->kb / 1024 * 1024,
+                                         is_new ? SERVED_ENOUGH * total->pct : 0};
+
+    return place_filter_lender(&most, &counted) == PLACE_LENDER;
 }
 
-static int refuse_making(const struct federation_limits *l, const struct envmove_limits *total,
+static int refuse_making(const struct federation_limits *l, const struct place_limits *total,
                          char *why, size_t cap)
 {
     char limit[ENVMOVE_WHY];
@@ -335,7 +343,7 @@ static int could_make(struct daemon *d, const struct env *e, const struct env_or
                       char *why, size_t cap)
 {
     const struct federation_limits *l = &federation_find(d, e->def.home)->trust.limits;
-    struct envmove_limits total = {0};
+    struct place_limits total = {0};
 
     add_size(&total, all);
     return exceeds(l, &total, true) ? refuse_making(l, &total, why, cap) : 0;
@@ -388,7 +396,7 @@ static struct reservation *reservation_for(struct quotas *q, const struct vi_id 
 /* `total` is what the domain would have with this order. An order that only others' reservations
  * are in the way of waits until these have ended, or have become guests. */
 static bool must_wait(const struct quotas *q, const struct reservation *wanted,
-                      const struct federation_limits *l, struct envmove_limits total,
+                      const struct federation_limits *l, struct place_limits total,
                       uint64_t free_kb)
 {
     uint64_t others_kb = 0;
@@ -614,8 +622,8 @@ static void decide_claims(const struct round *r, const struct federation_domain 
         c->decided = daemon_now();
         struct holding here = held_here(r->d, &r->home, CLAIM_GRANTED);
         c->trust = f ? f->trust.version : 0;
-        c->total = (struct envmove_limits){here.guests + r->guests, here.use.kb + r->others.kb,
-                                           (double)here.use.pct + r->others.pct};
+        c->total = (struct place_limits){here.guests + r->guests, here.use.kb + r->others.kb,
+                                         (double)here.use.pct + r->others.pct};
         if (!f || r->incomplete)
             c->state = CLAIM_UNSURE;
         else if (exceeds(&f->trust.limits, &c->total, c->adds.guests > 0))

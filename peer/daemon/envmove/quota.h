@@ -8,7 +8,7 @@
 
 struct env;
 struct env_ordered;
-struct envmove_limits;
+struct place_limits;
 struct quotas;
 struct quotas *quotas_new(void);
 void quotas_turn(struct daemon *d, vi_time now);
@@ -18,7 +18,7 @@ int quotas_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *ou
 /* The memory that the policy may give the guest now. */
 uint64_t quotas_max_kb(struct daemon *d, const struct hv_guest *g);
 /* Adds what guests of that home domain may still get here, and those that are about to start. */
-void quotas_add_granted(struct daemon *d, const struct vi_id *home, struct envmove_limits *sum);
+void quotas_add_granted(struct daemon *d, const struct vi_id *home, struct place_limits *sum);
 /* May its home start this visitor? Returns 0, an error with why, or CALL_LATER while the other
  * hosts are asked. After 0, it counts against the limits. */
 int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, size_t cap);

@@ -449,11 +449,10 @@ int images_needed(struct daemon *d, const struct hv_description *desc, const str
         /* A private image is only given with its guest, so an earlier failure says nothing. */
         bool has_just_failed = f && f->over && f->err && daemon_now() - f->ended < 10 * VI_SEC;
         if (has_just_failed && (!from || vi_id_equal(&f->from, from)))
-            return vi_fail(VI_ENOTFOUND, why, cap,
-                           "its image %.12s isn't here and can't be fetched: %s",
+            return vi_fail(VI_ENOTFOUND, why, cap, "its image %.12s " PHRASE_IMAGE_LACKING ": %s",
                            HASH_TEXT_OF(of[i]), f->why);
         if (image_get(d, of[i], NULL, from, env, no, sizeof no))
-            return vi_fail(VI_ENOTFOUND, why, cap, "its image %.12s isn't here: %s",
+            return vi_fail(VI_ENOTFOUND, why, cap, "its image %.12s " PHRASE_IMAGE_LACKING ": %s",
                            HASH_TEXT_OF(of[i]), no);
 
         f = image_getting(d, of[i]);
@@ -478,6 +477,11 @@ void images_fetch_for_fallback(struct daemon *d, const struct hv_description *ed
 bool images_awaited(const char *refusal)
 {
     return refusal && strstr(refusal, PHRASE_IMAGE_FETCHED);
+}
+
+bool images_unobtainable(const char *refusal)
+{
+    return refusal && strstr(refusal, PHRASE_IMAGE_LACKING);
 }
 
 struct hashes {

@@ -77,6 +77,8 @@ void images_fetch_for_fallback(struct daemon *d, const struct hv_description *ed
                                const struct vi_id *from);
 /* Does another host refuse a guest only until it has fetched its images? */
 bool images_awaited(const char *refusal);
+/* Returns whether a host has refused a guest because it can't fetch one of its images. */
+bool images_unobtainable(const char *refusal);
 /* Is the image being fetched? (download.c) */
 bool image_is_coming(struct daemon *d, const uint8_t hash[IMAGE_HASH]);
 /* The download of this image, also one that has ended; NULL if there is none. (download.c) */

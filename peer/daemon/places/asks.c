@@ -9,7 +9,8 @@
 #include "peer/daemon/places/peers.h"
 #include "peer/common/keeper/saved.h"
 
-#define REFUSED_FOR (10 * VI_MIN) /* a host may be upgraded, or get storage, meanwhile */
+#define REFUSED_FOR     (10 * VI_MIN) /* a host may be upgraded, or get storage, meanwhile */
+#define IMAGE_LACKS_FOR (2 * VI_MIN)  /* a fetch may fail by chance */
 
 static struct exclusions list;
 
@@ -40,8 +41,9 @@ void places_exclude(struct daemon *d, const struct vi_id *guest_or_env, const st
 {
     VI_ASSERT(place_is_lasting(reason));
     struct refusal *r = entry_for(d->places, guest_or_env, host);
+    vi_time lasts = reason == PLACE_IMAGE ? IMAGE_LACKS_FOR : REFUSED_FOR;
 
-    *r = (struct refusal){*guest_or_env, daemon_now() + REFUSED_FOR, {*host, .reason = reason}};
+    *r = (struct refusal){*guest_or_env, daemon_now() + lasts, {*host, .reason = reason}};
     (void)vi_text_add(r->is.text, sizeof r->is.text, "%s", text);
 }
 

@@ -39,20 +39,22 @@ static const struct codec guest_codec = CODEC(hostview_guest, CODEC_UNBOUNDED, F
 
 static const struct codec page_codec = CODEC(hostview_page, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(VERSION),
-    F_FLAGS(255, F_BOOL(hostview_page, host.observes), F_BOOL(hostview_page, host.paused),
-        F_BOOL(hostview_page, host.draining), F_BOOL(hostview_page, host.drained),
-        F_BOOL(hostview_page, host.no_outside)),
-    F_PARTS(hostview_page, host.capacity_pct, 1, 0, MOST_PCT),
-    F_ROUNDED(hostview_page, host.demand_pct, 1, MOST_PCT),
-    F_UNITS(hostview_page, host.total_kb, 1024, MOST_MIB),
-    F_UNITS(hostview_page, host.free_kb, 1024, MOST_MIB),
-    F_UINT(hostview_page, host.arrivals, 1000),
+    F_FLAGS(255, F_BOOL(hostview_page, host.load.observes),
+        F_BOOL(hostview_page, host.load.paused), F_BOOL(hostview_page, host.load.draining),
+        F_BOOL(hostview_page, host.load.drained), F_BOOL(hostview_page, host.no_outside)),
+    F_PARTS(hostview_page, host.load.capacity_pct, 1, 0, MOST_PCT),
+    F_ROUNDED(hostview_page, host.load.demand_pct, 1, MOST_PCT),
+    F_UNITS(hostview_page, host.load.total_kb, 1024, MOST_MIB),
+    F_UNITS(hostview_page, host.load.free_kb, 1024, MOST_MIB),
+    F_UINT(hostview_page, host.load.arrivals, 1000),
     F_UINT(hostview_page, host.arrivals_most, 1000),
     F_ROUNDED(hostview_page, host.range_low, 1000, 1000),
     F_ROUNDED(hostview_page, host.range_high, 1000, 1000),
-    F_UINT(hostview_page, host.guests, HOSTVIEW_GUESTS),
+    F_UINT(hostview_page, host.load.guests, HOSTVIEW_GUESTS),
     F_UINT(hostview_page, first, HOSTVIEW_GUESTS),
-    F_LIST(hostview_page, guest, n, F_STRUCT(hostview_page, guest[0], guest_codec))));
+    F_LIST(hostview_page, guest, n, F_STRUCT(hostview_page, guest[0], guest_codec)),
+    F_OPTIONAL(F_CLAMPED(hostview_page, host.departures_most, 1000)),
+    F_LATER));
 /* clang-format on */
 
 int hostview_encode(const struct hostview *h, const struct hostview_guest *guests, unsigned first,
@@ -60,7 +62,7 @@ int hostview_encode(const struct hostview *h, const struct hostview_guest *guest
 {
     struct hostview_page p = {.host = *h, .first = first};
     int len;
-    for (; p.n < HOSTVIEW_PAGE && first + p.n < h->guests; p.n++)
+    for (; p.n < HOSTVIEW_PAGE && first + p.n < h->load.guests; p.n++)
         p.guest[p.n] = guests[first + p.n];
 
     while ((len = codec_encode(&page_codec, &p, out, cap)) < 0 && p.n > 1)
@@ -71,7 +73,9 @@ int hostview_encode(const struct hostview *h, const struct hostview_guest *guest
 int hostview_decode(struct hostview_page *p, const uint8_t *data, size_t len)
 {
     int err = codec_decode(&page_codec, p, data, len);
-    if (p->host.free_kb > p->host.total_kb || p->first + p->n > p->host.guests)
+    const struct policy_load *l = &p->host.load;
+
+    if (l->free_kb > l->total_kb || p->first + p->n > l->guests)
         return codec_refuse(&page_codec, p, VI_EINVAL);
     return err;
 }

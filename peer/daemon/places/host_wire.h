@@ -5,6 +5,7 @@
 #define PEER_HOSTVIEW_H
 
 #include "peer/base/codec.h"
+#include "policy/place/host.h"
 
 #define HOSTVIEW_GUESTS 1024 /* guests of one host */
 #define HOSTVIEW_NAME   64
@@ -32,14 +33,14 @@ struct hostview_guest {
 };
 
 struct hostview {
-    bool observes, paused, draining, drained;
+    /* Of this, only the mode and the figures in page_codec are sent. `demand_pct` includes what is
+     * promised, and `guests` counts those on all pages. */
+    struct policy_load load;
     /* Its configuration has no `outside-bridge`, so no head can be made there. */
     bool no_outside;
-    double capacity_pct, demand_pct;  /* in percent of one CPU */
-    uint64_t total_kb, free_kb;       /* free: without the host's reserve and what is promised */
-    unsigned arrivals, arrivals_most; /* guests that are migrating here now, and how many may */
-    double range_low, range_high;     /* utilisation that the policy aims at, 0 to 1 */
-    unsigned guests;                  /* on all pages */
+    unsigned arrivals_most;       /* guests that may migrate here at the same time */
+    unsigned departures_most;     /* see policy_departures_most(); 0 in a short answer */
+    double range_low, range_high; /* utilisation that the policy aims at, 0 to 1 */
 };
 
 struct hostview_page {
@@ -48,7 +49,7 @@ struct hostview_page {
     struct hostview_guest guest[HOSTVIEW_PAGE];
 };
 
-/* Encodes a page: the host, and as many of guests[h->guests] as fit, from number `first` on.
+/* Encodes a page: the host, and as many of all its guests as fit, from number `first` on.
  * Returns its length, or VI_EFULL. */
 int hostview_encode(const struct hostview *h, const struct hostview_guest *guests, unsigned first,
                     uint8_t *out, size_t cap);
@@ -58,7 +59,7 @@ int hostview_decode(struct hostview_page *p, const uint8_t *data, size_t len);
 /* Guests that are in no environment come last, with an `env` of zero. */
 struct hostview_question {
     unsigned first;
-    bool is_short; /* the asker reads no optional fields of a guest */
+    bool is_short; /* the asker reads no optional fields */
 };
 extern const struct codec hostview_question_codec;
 

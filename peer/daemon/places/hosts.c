@@ -81,21 +81,21 @@ static void own_guests(struct daemon *d, struct hostview *h, struct hostview_gue
                        unsigned first, unsigned n, bool is_short)
 {
     const struct hv_guest *g, *all = host_guests(d)->guest, *end = all + host_guests(d)->n;
-    for (g = all; g < end && h->guests < HOSTVIEW_GUESTS; g++) {
+    for (g = all; g < end && h->load.guests < HOSTVIEW_GUESTS; g++) {
         const struct env *e = envs_of_guest(d, g);
         if (!e || g->incoming || g->state == HV_SHUTDOWN)
             continue;
-        if (h->guests >= first && h->guests < first + n) {
-            own_guest(d, &guests[h->guests], g, e);
+        if (h->load.guests >= first && h->load.guests < first + n) {
+            own_guest(d, &guests[h->load.guests], g, e);
             if (!is_short)
-                add_placing(d, &guests[h->guests], g);
+                add_placing(d, &guests[h->load.guests], g);
         }
-        h->guests++;
+        h->load.guests++;
     }
 
-    for (g = all; g < end && h->guests < HOSTVIEW_GUESTS; g++)
+    for (g = all; g < end && h->load.guests < HOSTVIEW_GUESTS; g++)
         if (envs_is_unmanaged(d, g))
-            unmanaged_guest(d, &guests[h->guests++], g);
+            unmanaged_guest(d, &guests[h->load.guests++], g);
 }
 
 static void own_host(struct daemon *d, struct hostview *h)
@@ -104,19 +104,20 @@ static void own_host(struct daemon *d, struct hostview *h)
     uint64_t promised_kb, newly_kb;
     double promised_pct;
     memset(h, 0, sizeof *h);
-    h->arrivals = host_arrivals(d);
+    h->load.arrivals = host_arrivals(d);
     (void)host_promised(d, HOST_BY_ANY, &promised_kb, &promised_pct);
     newly_kb = host_promised_since(d, promised_kb);
-    h->observes = strcmp(d->cfg.mode, "auto") != 0;
-    h->paused = host_paused(d);
+    h->load.observes = strcmp(d->cfg.mode, "auto") != 0;
+    h->load.paused = host_paused(d);
     h->no_outside = !d->cfg.outside_bridge[0];
-    h->draining = host_draining(d);
-    h->drained = host_drained(d);
-    h->capacity_pct = l->capacity_pct;
-    h->demand_pct = l->demand_pct + promised_pct;
-    h->total_kb = l->total_kb;
-    h->free_kb = l->free_kb - (newly_kb < l->free_kb ? newly_kb : l->free_kb);
+    h->load.draining = host_draining(d);
+    h->load.drained = host_drained(d);
+    h->load.capacity_pct = l->capacity_pct;
+    h->load.demand_pct = l->demand_pct + promised_pct;
+    h->load.total_kb = l->total_kb;
+    h->load.free_kb = l->free_kb - (newly_kb < l->free_kb ? newly_kb : l->free_kb);
     h->arrivals_most = (unsigned)d->cfg.arrivals_max;
+    h->departures_most = policy_departures_most(d->policy);
     h->range_low = d->cfg.range_low;
     h->range_high = d->cfg.range_high;
 }
@@ -131,6 +132,8 @@ int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_
     if (!host_hypervisor_there(d) || !host_recovered(d))
         return VI_EAGAIN; /* this host doesn't know its guests yet */
     own_host(d, &h);
+    if (q.is_short)
+        h.departures_most = 0;
     own_guests(d, &h, guests, q.first, HOSTVIEW_PAGE, q.is_short);
     return hostview_encode(&h, guests, q.first, out, CALL_BODY_MAX);
 }
@@ -145,12 +148,12 @@ struct place_host places_host_of(struct daemon *d, const struct places_host *v)
     if (!gossip_summary_get(d->gossip, daemon_now(), &v->id, &s) ||
         policy_summary_decode(&h.load, s.bytes, s.len))
         h.load = (struct policy_load){0};
-    h.load.draining = v->host.draining;
-    h.load.capacity_pct = v->host.capacity_pct;
-    h.load.demand_pct = v->host.demand_pct;
-    h.load.total_kb = v->host.total_kb;
-    h.load.free_kb = v->host.free_kb;
-    h.load.arrivals = v->host.arrivals;
+    h.load.draining = v->host.load.draining;
+    h.load.capacity_pct = v->host.load.capacity_pct;
+    h.load.demand_pct = v->host.load.demand_pct;
+    h.load.total_kb = v->host.load.total_kb;
+    h.load.free_kb = v->host.load.free_kb;
+    h.load.arrivals = v->host.load.arrivals;
     return h;
 }
 
@@ -167,13 +170,13 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *body, 
     struct places_host *x = &((struct places_hosts *)state)->view[host];
     struct hostview_page p;
     if (err || hostview_decode(&p, body, len) || p.first != x->n ||
-        (p.n == 0 && p.host.guests > p.first))
+        (p.n == 0 && p.host.load.guests > p.first))
         return false;
 
     x->host = p.host;
     memcpy(&x->guest[p.first], p.guest, p.n * sizeof p.guest[0]);
     x->n = p.first + p.n;
-    x->known = x->n >= p.host.guests;
+    x->known = x->n >= p.host.load.guests;
     return !x->known;
 }
 
@@ -193,7 +196,7 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
     if (x->known) {
         own_host(v->d, &x->host);
         own_guests(v->d, &x->host, x->guest, 0, HOSTVIEW_GUESTS, false);
-        x->n = x->host.guests;
+        x->n = x->host.load.guests;
     }
     return GATHER_SKIP;
 }
@@ -211,7 +214,7 @@ static void set_unmanaged_apart(struct places_host *x)
     }
 
     x->n_unmanaged = x->n - managed;
-    x->n = x->host.guests = managed;
+    x->n = x->host.load.guests = managed;
 }
 
 static void hand_over_views(void *state)

@@ -183,4 +183,8 @@ void policy_drain_add(struct drainword *w, const char *name, const char *why);
 /* balloon.c: writes the fields of `guests` that say why a guest's memory stays as it is. */
 void policy_write_balloon(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
 
+/* refusals.c: excludes a host whose refusal of the guest would last, and returns whether it has. */
+bool policy_learn_refusal(struct daemon *d, const struct vi_id *guest, const struct vi_id *host,
+                          int err, const char *why);
+
 #endif

@@ -21,7 +21,6 @@
 #include "peer/daemon/provision/place/loads.h"
 #include "peer/daemon/queue/queue.h"
 #include "policy/host/growth/standby.h"
-#include "xen/storage_id.h"
 #include "policy/survive/survive.h"
 #include "peer/daemon/handover/scans.h"
 
@@ -155,6 +154,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->cap = g->parked ? HV_PARKED_PCT : g->cap; /* no move would give a parked guest more */
     p->cpus = g->cpus;
     p->has_whole_pool = g->has_whole_pool;
+    p->in_other_pool = g->in_other_pool;
     p->has_turn = queue_places(d, g, e);
     p->cpu_time_ns = g->cpu_time_ns;
     memcpy(p->io_bytes, g->io_bytes, sizeof p->io_bytes);
@@ -240,6 +240,7 @@ static void list_guests(struct daemon *d, struct policy_snapshot *s)
         if (!envs_unmanaged_cpu(d, g, &pct))
             continue;
         s->unmanaged_pct += pct;
+        s->other_pools_pct += g->in_other_pool ? pct : 0;
         unmanaged[s->n_unmanaged++] =
             (struct policy_unmanaged){g->weight, g->cap, pct + envs_unmanaged_steal(d, g)};
     }
@@ -563,21 +564,6 @@ void policy_turn(struct daemon *d, vi_time now)
     }
 }
 
-/* No summary says which storage a host sees, so the policy learns that from its refusals. */
-static bool lacks_shared_disk(struct daemon *d, const struct vi_id *guest, int err, const char *why)
-{
-    const struct hv_guest *g = err == VI_EREFUSED && why ? host_guest(d, guest) : NULL;
-    char begins[sizeof g->disks[0].vdev + sizeof "disk "];
-
-    for (unsigned i = 0; g && i < g->n_disks; i++) {
-        int n = snprintf(begins, sizeof begins, "disk %s", g->disks[i].vdev);
-        if (storage_id_of(&g->disks[i], NULL) && !strncmp(why, begins, (size_t)n) &&
-            (why[n] == ' ' || why[n] == ':'))
-            return true;
-    }
-    return false;
-}
-
 void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
                         int err, const char *why, bool told)
 {
@@ -592,10 +578,8 @@ void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struc
     queue_moved(d, guest, peer, err, ev.soon);
     if (policy_off_moved(d, guest, err, why))
         return;
-    if (told && lacks_shared_disk(d, guest, err, why)) {
-        places_exclude(d, guest, peer, PLACE_STORAGE, why);
+    if (told && policy_learn_refusal(d, guest, peer, err, why))
         ev.soon = true; /* another host is tried */
-    }
     if (ev.soon)
         d->orders->left_at = daemon_now(); /* a drain isn't stuck */
     policy_step(d->policy, daemon_now(), &ev);

@@ -116,14 +116,19 @@ static double dormant_pct(const struct guest_state *g, vi_time now)
     double idle_pct = most_pct(g) - g->demand_pct;
     bool is_starting = g->started_here && now - g->seen_at < STARTING_FOR;
 
-    return runs(g) ? fmax(idle_pct, 0) * (is_starting ? 1 : IDLE_PART) : 0;
+    return runs(g) && !g->in.in_other_pool ? fmax(idle_pct, 0) * (is_starting ? 1 : IDLE_PART) : 0;
 }
 
 void capacity_count_dormant(struct policy *p, vi_time now, const struct policy_snapshot *s)
 {
     p->load.dormant_pct = s->reserved_pct + policy_barred_pct(p);
-    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+    p->load.other_pools_pct = s->other_pools_pct;
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
         p->load.dormant_pct += dormant_pct(g, now);
+        /* The queue takes a job's nodes out of the demand by itself. */
+        if (runs(g) && g->in.in_other_pool && !g->in.has_turn)
+            p->load.other_pools_pct += g->demand_pct;
+    }
 }
 
 struct policy_claim policy_claim(const struct policy *p, vi_time now, const struct vi_id *guest)

@@ -17,7 +17,7 @@ double capacity_brought_along(const struct policy *p, const struct guest_state *
 bool capacity_is_saturated(const struct guest_state *g);
 /* The most that a forecast may expect to be unserved, as long as such guests stay saturated. */
 double capacity_most_unserved(const struct policy *p);
-/* Sets the load's `dormant_pct`, after the guests of a snapshot are taken. */
+/* Sets the load's `dormant_pct` and `other_pools_pct`, after the guests of a snapshot are taken. */
 void capacity_count_dormant(struct policy *p, vi_time now, const struct policy_snapshot *s);
 
 #endif

@@ -8,7 +8,7 @@
 
 #include "policy/host/internal.h"
 
-#define JOB_TALKS 65536.0 /* bytes per second from which traffic counts */
+#define JOB_TALKS PLACE_TALKS /* bytes per second from which traffic counts */
 
 /* Finds the ranks, in a full evaluation after demand and traffic are measured. */
 void job_measure(struct policy *p);

@@ -190,7 +190,7 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
     domain_id(&out->home, ew->env[e].home);
     out->at_home = ew->env[e].home == d;
     out->allowed = ew->env[e].allowed[d];
-    out->limits = (struct envmove_limits){.guests = ew->limits[d], .kb = 256 * GIB, .pct = 25600};
+    out->limits = (struct place_limits){.guests = ew->limits[d], .kb = 256 * GIB, .pct = 25600};
     return true;
 }
 
@@ -254,8 +254,8 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
     const struct ew_host *h = self(arg);
     double pct;
     memset(out, 0, sizeof *out);
-    out->total_kb = h->capacity_kb;
-    out->capacity_pct = h->capacity_pct;
+    out->load.total_kb = h->capacity_kb;
+    out->load.capacity_pct = h->capacity_pct;
     out->free_kb = (int64_t)h->capacity_kb - (int64_t)taken(arg, &pct);
     out->free_pct = h->capacity_pct - pct - (h->domain ? 0 : ew->taken_pct);
     for (unsigned g = 0; g < ew->n_guests; g++) {

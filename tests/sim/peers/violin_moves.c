@@ -56,7 +56,7 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
     out->at_home = h->v->pw->s->env[e].domain == h->m.domain;
     out->allowed = true;
     out->only_here = h->v->pw->env[e].state == PW_ENDED; /* its hosts have ceased to take part */
-    out->limits = (struct envmove_limits){
+    out->limits = (struct place_limits){
         .guests = vn_lends(h->v, h->m.domain), .kb = UINT64_C(1) << 40, .pct = 1e6};
     return true;
 }

@@ -15,7 +15,6 @@
 
 #define SETTINGS_TEXT (64 << 10)
 #define WORDS_MAX     128
-#define SYS_PATH      320
 
 /* ---- the operator's settings */
 

@@ -75,33 +75,6 @@ int provision_load_answer(struct daemon *d, const struct vi_id *from, uint8_t *o
 
 /* ---- by their summaries ---- */
 
-static bool goes_before(const struct place_guest *g, const struct place_host *a,
-                        const struct place_host *b)
-{
-    bool is_better = place_is_better(g, a, b, place_by_pace);
-
-    if (a->load.free_kb >= g->kb && b->load.free_kb >= g->kb &&
-        is_better != place_is_better(g, b, a, place_by_pace))
-        return is_better;
-    if (a->load.free_kb != b->load.free_kb)
-        return a->load.free_kb > b->load.free_kb;
-    return vi_id_compare(&a->id, &b->id) < 0;
-}
-
-/* Returns the list's new length. Speeds that are nearly equal make no order for qsort(). */
-static unsigned insert(const struct place_guest *g, struct place_host list[PROVISION_HOSTS],
-                       unsigned n, struct place_host h)
-{
-    unsigned at = n;
-
-    for (; at > 0 && goes_before(g, &h, &list[at - 1]); at--)
-        if (at < PROVISION_HOSTS)
-            list[at] = list[at - 1];
-    if (at < PROVISION_HOSTS)
-        list[at] = h;
-    return n + (n < PROVISION_HOSTS);
-}
-
 unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
                               struct place_host out[PROVISION_HOSTS])
 {
@@ -111,14 +84,14 @@ unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
     unsigned n = 0;
 
     if (l.total_kb && !host_draining(d))
-        n = insert(g, out, n, (struct place_host){d->me.id, .load = l});
+        n = place_shortlist(g, &(struct place_host){d->me.id, .load = l}, out, n, PROVISION_HOSTS);
 
     gossip_round_fresh(d->gossip, 0, POLICY_FRESH, &round);
     for (unsigned i = 0;
          i < POLICY_PEERS && gossip_summary_drawn(d->gossip, daemon_now(), &round, &s); i++)
         if (!vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) &&
             !l.draining && net_is_alive(d, &s.id))
-            n = insert(g, out, n, (struct place_host){s.id, .load = l});
+            n = place_shortlist(g, &(struct place_host){s.id, .load = l}, out, n, PROVISION_HOSTS);
     return n;
 }
 

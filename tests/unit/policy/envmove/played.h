@@ -90,9 +90,9 @@ static inline void look(void *arg, const struct vi_id *id, const struct vi_id *h
                         struct envmove_seen *out)
 {
     (void)arg, (void)id, (void)home;
-    *out = (struct envmove_seen){.total_kb = 8 * (uint64_t)GIB,
+    *out = (struct envmove_seen){.load.total_kb = 8 * (uint64_t)GIB,
                                  .free_kb = 8 * GIB,
-                                 .capacity_pct = 100,
+                                 .load.capacity_pct = 100,
                                  .free_pct = 100,
                                  .of_home.guests = t.foreign_here};
     if (t.own.kb)

@@ -11,9 +11,9 @@ static void answer(unsigned host, const struct envmove_msg *asked)
     memset(&m, 0, sizeof m);
     m.kind = ENVMOVE_MSG_SEEN;
     m.n = asked->n;
-    m.seen = (struct envmove_seen){.total_kb = 8 * (uint64_t)GIB,
+    m.seen = (struct envmove_seen){.load.total_kb = 8 * (uint64_t)GIB,
                                    .free_kb = 4 * GIB,
-                                   .capacity_pct = 100,
+                                   .load.capacity_pct = 100,
                                    .free_pct = host < SHORTS ? -80 : 0};
     for (unsigned e = 0; host < SHORTS && e < 2; e++) {
         struct envmove_guest *g = &m.seen.guest[m.seen.n++];
@@ -143,9 +143,9 @@ static const char *asked_for_room(unsigned each)
             memset(&seen, 0, sizeof seen);
             seen.kind = ENVMOVE_MSG_SEEN;
             seen.n = m.n;
-            seen.seen = (struct envmove_seen){.total_kb = 8 * (uint64_t)GIB,
+            seen.seen = (struct envmove_seen){.load.total_kb = 8 * (uint64_t)GIB,
                                               .free_kb = 8 * GIB,
-                                              .capacity_pct = 100,
+                                              .load.capacity_pct = 100,
                                               .free_pct = 100,
                                               .of_home.guests = each};
             say(&fx[i].peer, &seen);

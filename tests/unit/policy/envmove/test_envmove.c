@@ -30,7 +30,8 @@ static void bin(unsigned i, uint64_t free_kb, double free_pct)
     memset(&bins[i], 0, sizeof bins[i]);
     id_of(&bins[i].is.id, 1, i);
     bins[i].is.load.free_kb = free_kb;
-    bins[i].free_pct = free_pct;
+    bins[i].is.load.capacity_pct = 950; /* a demand of 1000 still fits */
+    bins[i].is.load.demand_pct = 1000 - free_pct;
     bins[i].arrivals = ENVMOVE_GUESTS;
 }
 
@@ -57,7 +58,7 @@ static void carry_out(unsigned n_bins, const struct envmove_item *items, unsigne
     unsigned guests = 0;
     for (unsigned i = 0; i < n_bins; i++) {
         kb[i] = bins[i].is.load.free_kb;
-        pct[i] = bins[i].free_pct;
+        pct[i] = place_free_pct(&bins[i].is.load);
         for (unsigned k = 0; k < bins[i].n; k++) {
             where[guests].id = bins[i].guest[k].uuid;
             where[guests++].at = i;
@@ -263,8 +264,10 @@ static void test_first_scenario(void **state)
     (void)state;
     envmove_config_init(&cfg);
     for (unsigned i = 0; i < 6; i++) {
-        hosts[i] = (struct envmove_seen){
-            .total_kb = 8 * GIB, .free_kb = 8 * (int64_t)GIB, .capacity_pct = 100, .free_pct = 100};
+        hosts[i] = (struct envmove_seen){.load.total_kb = 8 * GIB,
+                                         .free_kb = 8 * (int64_t)GIB,
+                                         .load.capacity_pct = 100,
+                                         .free_pct = 100};
         guest_of(&hosts[i], 3, i, GIB, 100, true);
         if (i < 4)
             guest_of(&hosts[i], 1, 10 + i, GIB, 100, true);
@@ -292,8 +295,10 @@ static void test_the_older_goes(void **state)
     (void)state;
     envmove_config_init(&cfg);
     for (unsigned older = 0; older < 2; older++) {
-        host = (struct envmove_seen){
-            .total_kb = 8 * GIB, .free_kb = 8 * (int64_t)GIB, .capacity_pct = 100, .free_pct = 100};
+        host = (struct envmove_seen){.load.total_kb = 8 * GIB,
+                                     .free_kb = 8 * (int64_t)GIB,
+                                     .load.capacity_pct = 100,
+                                     .free_pct = 100};
         guest_of(&host, 1, 1, GIB, 100, true);
         guest_of(&host, 2, 2, GIB, 99, true); /* a bit cheaper, for it was measured so */
         host.guest[older].age = 130 * VI_SEC;
@@ -312,8 +317,10 @@ static void test_does_not_pay(void **state)
     envmove_config_init(&cfg);
     cfg.horizon = 10 * VI_SEC;
     cfg.bandwidth_kbps = 1000;
-    host = (struct envmove_seen){
-        .total_kb = 8 * GIB, .free_kb = 8 * (int64_t)GIB, .capacity_pct = 100, .free_pct = 100};
+    host = (struct envmove_seen){.load.total_kb = 8 * GIB,
+                                 .free_kb = 8 * (int64_t)GIB,
+                                 .load.capacity_pct = 100,
+                                 .free_pct = 100};
     guest_of(&host, 1, 1, GIB, 60, true);
     guest_of(&host, 2, 2, GIB, 50, false);
     assert_int_equal(envmove_choose(&cfg, &host, 1, may, NULL, c, 4), 0);
@@ -361,8 +368,8 @@ static void test_largest_messages(void **state)
         m.part = boot.b;
         full_plan(&m.plan);
         memset(m.why, 'w', sizeof m.why - 1);
-        m.seen.total_kb = (uint64_t)1 << 33;
-        m.seen.free_kb = -(int64_t)m.seen.total_kb;
+        m.seen.load.total_kb = (uint64_t)1 << 33;
+        m.seen.free_kb = -(int64_t)m.seen.load.total_kb;
         m.seen.free_pct = -100000;
         m.seen.n = ENVMOVE_LISTED;
         for (unsigned i = 0; i < ENVMOVE_LISTED; i++) {
@@ -413,7 +420,7 @@ static bool anywhere(void *arg, const struct vi_id *env)
 /* The smaller of two environments leaves, unless it talks with its head on another host. */
 static void test_traffic_over_the_link_counts(void **state)
 {
-    struct envmove_seen h[2] = {{.capacity_pct = 400, .free_pct = -400, .n = 2}, {.n = 1}};
+    struct envmove_seen h[2] = {{.load.capacity_pct = 400, .free_pct = -400, .n = 2}, {.n = 1}};
     struct envmove_guest *head = &h[1].guest[0];
     struct envmove_choice c[2];
     struct envmove_config cfg;

@@ -52,6 +52,30 @@ static void test_policy(void **unused)
                         "it would fit, but reading the time would be slower there");
 }
 
+static void test_failed_host_is_not_asked_beside_others(void **unused)
+{
+    unsigned failed = ph_peer(&h, 12000, 0);
+    (void)unused;
+    h.peer[failed].load.has_failed = true;
+    ph_open(&h);
+    ph_run(&h, 3);
+    assert_true(ph_probed(&h, slow) && !ph_probed(&h, failed));
+    assert_string_equal(ph_choice(&h, guest, failed), place_reason_text(PLACE_FAILED));
+}
+
+static void test_other_cpu_pools_are_told(void **unused)
+{
+    struct policy_load l;
+    (void)unused;
+    h.s.pool_cpus = 1;
+    h.guest[guest].in_other_pool = true;
+    h.pct[guest] = 90;
+    ph_open(&h);
+    ph_run(&h, 2);
+    assert_int_equal(policy_summary_decode(&l, h.t.summary.data, h.t.summary.len), 0);
+    assert_in_range(l.other_pools_pct, 88, 92);
+}
+
 static void test_slow_is_better_than_none(void **unused)
 {
     (void)unused;
@@ -141,6 +165,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_policy, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_failed_host_is_not_asked_beside_others, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_other_cpu_pools_are_told, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_slow_is_better_than_none, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_drain, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_operator, set_up, tear_down),

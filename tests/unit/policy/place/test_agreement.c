@@ -2,6 +2,8 @@
  * then does. `forbids()` says again what the filter should, so that a fault in it shows, too. */
 #include "tests/unit/policy/host/one_host.h"
 
+#include "policy/place/standby.h"
+
 #define SEEDS  200
 #define GUESTS 8
 #define PEERS  6
@@ -57,6 +59,7 @@ static void add_peer(void)
     l->guests = 1;
     l->cpu = below(4) ? 1 : OLD;
     l->pool_cpus = below(5) ? 0 : 2;
+    l->other_pools_pct = l->pool_cpus ? l->demand_pct / 2 : 0;
     l->draining = !below(8);
     l->has_failed = !below(8);
     l->disk_known = true;
@@ -108,6 +111,7 @@ static void make_domain(uint64_t seed, unsigned cpus, bool packs)
     h.cfg.exclusions = exclusions;
     h.cfg.unsent = unsent;
     h.cfg.pack = packs;
+    h.cfg.departures_max = (unsigned)(seed % 5);
     h.cfg.forecast_after = VI_MIN;
     h.perform = perform;
 
@@ -218,6 +222,32 @@ static void no_caller_takes_a_forbidden_host(void **unused)
         play(caller);
 }
 
+/* A host that the filter refuses may keep a copy, but only behind all that it permits. */
+static void a_standby_is_forbidden_only_if_all_are(void **unused)
+{
+    (void)unused;
+    checked = 0;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        make_domain(seed, 16, false);
+        run(2);
+        for (const struct policy_guest *g = h.guest; g < h.guest + h.s.n_guests; g++) {
+            const struct place_guest asks = policy_asks(h.p, &g->uuid);
+            struct place_candidates best = {g->uuid, .guest = &asks};
+            bool is_any_permitted = false;
+
+            for (const struct place_host *q = h.peer; q < h.peer + h.n_peers; q++) {
+                place_add_candidate(&best, q);
+                is_any_permitted |= !forbids(g, q);
+            }
+            assert_int_equal(best.n, h.n_peers);
+            if (is_any_permitted)
+                check(&g->uuid, &best.host[0]);
+        }
+        ph_close(&h);
+    }
+    assert_true(checked > SEEDS);
+}
+
 static unsigned planned_exclusions(struct policy_plan *p, unsigned guest,
                                    const struct place_exclusion **out)
 {
@@ -232,8 +262,10 @@ static void make_plan(void)
     plan.exclusions = planned_exclusions;
     for (unsigned i = 0; i < h.n_peers; i++)
         plan.host[i] = (struct plan_host){h.peer[i], .known = true};
-    plan.host[h.n_peers] = (struct plan_host){
-        {h.s.self, .load = *policy_own_load(h.p)}, .known = true, .without = true};
+    plan.host[h.n_peers] = (struct plan_host){{h.s.self, .load = *policy_own_load(h.p)},
+                                              .known = true,
+                                              .without = true,
+                                              .departures_most = policy_departures_most(h.p)};
 
     for (unsigned i = 0; i < h.s.n_guests; i++) {
         const struct policy_guest *g = &h.guest[i];
@@ -284,6 +316,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_caller_takes_a_forbidden_host),
+        cmocka_unit_test(a_standby_is_forbidden_only_if_all_are),
         cmocka_unit_test(a_plan_is_what_the_drain_does),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
 
 #include "peer/base/codec.h"
 #include "peer/base/rng.h"
+#include "policy/place/domain.h"
 #include "policy/place/request.h"
 #include "tests/unit/unit.h"
 
@@ -86,6 +87,35 @@ static void the_filter_names_each_reason(void **unused)
     assert_string_equal(place_reason_text(PLACE_DRAINING), "it is being drained");
     h->age = POLICY_FRESH + 1;
     assert_int_equal(place_filter(&g, h).reason, PLACE_STALE);
+}
+
+static void guests_in_other_cpu_pools_take_nothing_of_the_first(void **unused)
+{
+    const struct place_guest g = {GIB, 4, .pct = 400};
+    struct policy_load *l = &host->load;
+    uint8_t sent[POLICY_SUMMARY];
+    (void)unused;
+
+    l->pool_cpus = 4;
+    l->demand_pct = 410;
+    assert_int_equal(place_filter(&g, host).reason, PLACE_CPU);
+
+    l->other_pools_pct = 400;
+    int len = policy_summary_encode(l, sent, sizeof sent);
+    assert_int_equal(policy_summary_decode(l, sent, (size_t)len), 0);
+    assert_true(place_fits(&g, host) && place_pace(&g, host, false) > 0.95);
+    assert_int_equal(place_whole_cpus(l, place_claimed_pct(l)), 4);
+}
+
+static void a_lender_refuses_beyond_any_limit(void **unused)
+{
+    const struct place_limits most = {2, GIB, 200};
+    const struct place_limits beyond[] = {{3, GIB, 200}, {2, GIB + 1, 200}, {2, GIB, 201}};
+    (void)unused;
+
+    assert_int_equal(place_filter_lender(&most, &most), PLACE_FITS);
+    for (unsigned i = 0; i < 3; i++)
+        assert_int_equal(place_filter_lender(&most, &beyond[i]), PLACE_LENDER);
 }
 
 static void a_failed_host_and_the_replicas_come_last(void **unused)
@@ -229,6 +259,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(the_filter_names_each_reason, set_up),
+        cmocka_unit_test_setup(guests_in_other_cpu_pools_take_nothing_of_the_first, set_up),
+        cmocka_unit_test(a_lender_refuses_beyond_any_limit),
         cmocka_unit_test_setup(a_failed_host_and_the_replicas_come_last, set_up),
         cmocka_unit_test_setup(a_summary_never_tells_too_little_disk_space, set_up),
         cmocka_unit_test_setup(one_entry_excludes_all_hosts_with_one_xen, set_up),

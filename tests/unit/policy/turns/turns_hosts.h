@@ -96,7 +96,7 @@ static struct world {
     vi_time now, beats_at, calm_at;
     double loss, failing_moves; /* 0 … 1 */
     bool are_strangers;         /* the two domains */
-    struct envmove_limits limits;
+    struct place_limits limits;
     bool has_equal_turns; /* each domain promises these two to each other one */
     double promised_part;
     vi_time cooldown;

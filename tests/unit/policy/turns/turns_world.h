@@ -521,7 +521,7 @@ static inline void open_world_with(unsigned seed, unsigned at_home, unsigned awa
     w.now = w.beats_at = VI_HOUR;
     w.traces = setting("TRACE", 0);
     w.loss = 0.05;
-    w.limits = (struct envmove_limits){1000, 1000 * GIB, 1e6};
+    w.limits = (struct place_limits){1000, 1000 * GIB, 1e6};
     w.n_hosts = at_home + away;
     for (unsigned i = 0; i < w.n_hosts; i++)
         w.host[i] = (struct host){id_of('h', i), i >= at_home, .speed = 2000, .gib = 64};

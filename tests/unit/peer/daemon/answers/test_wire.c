@@ -29,17 +29,18 @@ static int decode_view(const uint8_t *b, size_t len)
 
 static void fill(struct hostview *h, unsigned guests)
 {
-    *h = (struct hostview){.paused = true,
+    *h = (struct hostview){.load = {.paused = true,
+                                    .capacity_pct = 375,
+                                    .demand_pct = 120,
+                                    .total_kb = 8192 * 1024,
+                                    .free_kb = 1024 * 1024,
+                                    .arrivals = 1,
+                                    .guests = guests},
                            .no_outside = true,
-                           .capacity_pct = 375,
-                           .demand_pct = 120,
-                           .total_kb = 8192 * 1024,
-                           .free_kb = 1024 * 1024,
-                           .arrivals = 1,
                            .arrivals_most = 2,
+                           .departures_most = 4,
                            .range_low = 0.4,
-                           .range_high = 0.75,
-                           .guests = guests};
+                           .range_high = 0.75};
     memset(all, 0, sizeof all);
     for (unsigned i = 0; i < guests; i++) {
         all[i].uuid.b[0] = (uint8_t)i;
@@ -65,7 +66,7 @@ static void test_view(void **unused)
     unsigned have = 0, pages = 0;
     (void)unused;
     fill(&h, HOSTVIEW_GUESTS);
-    while (have < h.guests) {
+    while (have < h.load.guests) {
         int len = hostview_encode(&h, all, have, b, BODY);
         assert_in_range(len, 1, BODY);
         assert_int_equal(hostview_decode(&back, b, (size_t)len), 0);
@@ -91,7 +92,7 @@ static void test_view_absurd(void **unused)
     int len;
     (void)unused;
     fill(&h, 2);
-    h.free_kb = h.total_kb + 1024;
+    h.load.free_kb = h.load.total_kb + 1024;
     len = hostview_encode(&h, all, 0, b, BODY);
     assert_int_equal(decode_view(b, (size_t)len), VI_EINVAL);
     fill(&h, 2);
