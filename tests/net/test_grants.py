@@ -192,6 +192,13 @@ def a_new_owner():
     owner(cy, "rebuild 1 --yes")
     assert opens_for() == [cy, "of-cy"]
 
+    do("env grant cloud --max-guests 3")
+    owner(cy, "rebuild 3")
+    owner(cy, "rebuild 1 --yes")
+    assert [bool(lab.where(f"cloud-{n}")) for n in (1, 2, 3)] == [True, False, True]
+    assert "at most 3 nodes" in owner(cy, "rebuild 4", 1)
+    do("env resize cloud 1 --yes")
+
     do("env ungrant cloud")
     assert "--keep-guests" in fails(f"env grant cloud --owner ada --ssh-key {ada}")
     do("env resize cloud 0 --yes")

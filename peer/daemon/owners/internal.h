@@ -29,7 +29,7 @@ struct owner_request {
     struct owner_session is;
     const struct rpc_entry *entry;
     struct vi_id *place; /* in `asking`, or NULL */
-    uint64_t force, save, check, position, run_time_s;
+    uint64_t force, save, check, only, position, run_time_s;
     char nodes[312];
     struct vi_id guest, host;
     void (*found)(struct owner_request *q); /* when those two are known */

@@ -241,7 +241,7 @@ static void begin(struct owner_request *q, const uint64_t *guests)
     const struct packed_params p =
         PACKED(P_TEXT(key, subject), P_NUMBER_IF(guests, "guests", guests ? *guests : 0),
                P_TEXT_IF(q->nodes[0], "nodes", q->nodes),
-               P_NUMBER_IF(q->run_time_s, "run_time_s", q->run_time_s),
+               P_NUMBER_IF(q->run_time_s, "run_time_s", q->run_time_s), P_FLAG("only", q->only),
                P_TEXT_IF(q->surplus_id[0], "surplus_id", q->surplus_id),
                P_TEXT_IF(q->snapshot[0], "snapshot", q->snapshot),
                P_FLAG("force", q->force && rpc_takes(q->entry, "force")), P_FLAG("save", q->save),
@@ -321,6 +321,7 @@ void owner_do_resize(struct daemon *d, struct rpc_call *call)
 
     unsigned most = envs_by_id(d, &q->is.env)->grant.max_guests;
     q->guests = guests;
+    q->only = rpc_flag(call, "only");
     if (guests == UINT64_MAX)
         rpc_error(call, VI_EINVAL, "`guests` is missing");
     else if (guests > most)

@@ -456,6 +456,10 @@ int provision_resize(struct provision *m, vi_time now, const struct vi_id *id,
                      const struct vi_id *env, const char *env_name,
                      const struct provision_spec *spec, unsigned guests, bool force,
                      const struct vi_id *confirmed, char *why, size_t cap);
+/* Begins a resize that makes the guest of this number if it is missing, and no other change. */
+int provision_add_node(struct provision *m, vi_time now, const struct vi_id *id,
+                       const struct vi_id *env, const char *env_name,
+                       const struct provision_spec *spec, unsigned number, char *why, size_t cap);
 /* Begins another job for the guests that Violin made of an environment. Errors are the same.
  *   START   The head comes first.
  *   STOP    The head comes last. force: destroys guests that don't stop in PROVISION_STOP_MOST.

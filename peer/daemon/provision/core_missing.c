@@ -19,7 +19,7 @@ static unsigned count_surplus(const struct provision_job *j)
 static int judge_growth(struct provision *m, struct provision_job *j)
 {
     const struct provision_hooks *h = &m->cfg.hooks;
-    unsigned last = j->least - 1;
+    unsigned last = j->n ? j->item[j->n - 1].number : j->least - 1;
 
     while (last && j->census.taken[last])
         last--;
@@ -142,6 +142,21 @@ int provision_resize(struct provision *m, vi_time now, const struct vi_id *id,
         j->spec = *spec;
     for (; spec && j->n < guests; j->n++)
         j->item[j->n].number = j->n + 1;
+    return provision_job_begin(m, now, j, id, env, env_name, why, cap);
+}
+
+int provision_add_node(struct provision *m, vi_time now, const struct vi_id *id,
+                       const struct vi_id *env, const char *env_name,
+                       const struct provision_spec *spec, unsigned number, char *why, size_t cap)
+{
+    int err;
+    struct provision_job *j = provision_job_place(m, env, false, why, cap, &err);
+    if (!j)
+        return err;
+
+    j->least = PROVISION_GUESTS + 1; /* no guest is surplus */
+    j->spec = *spec;
+    j->item[j->n++].number = number;
     return provision_job_begin(m, now, j, id, env, env_name, why, cap);
 }
 

@@ -121,7 +121,7 @@ int provision_spread(void *daemon, const struct vi_id *env, const struct vi_id *
 }
 
 static int resize(struct daemon *d, const struct env *e, const struct vi_id *job, unsigned guests,
-                  bool force, const struct vi_id *confirmed, char *why, size_t cap)
+                  bool only, bool force, const struct vi_id *confirmed, char *why, size_t cap)
 {
     struct seed_template seed = {.n_dns = 0};
     struct objections found = {.n = 0};
@@ -142,6 +142,12 @@ static int resize(struct daemon *d, const struct env *e, const struct vi_id *job
         d, &(struct provision_wanted){&spec, e->def.name, e, 1, guests, false}, &seed, &found);
     if (found.refusal[0])
         return vi_fail(VI_EINVAL, why, cap, "%s", found.refusal);
+    if (only && (!known || !guests))
+        return vi_fail(VI_EINVAL, why, cap, "`only` needs a node's number, and a template in %s",
+                       e->def.name);
+    if (only)
+        return provision_add_node(d->provision->core, daemon_now(), job, &e->def.id, e->def.name,
+                                  &spec, guests, why, cap);
     return provision_resize(d->provision->core, daemon_now(), job, &e->def.id, e->def.name,
                             known ? &spec : NULL, guests, force, confirmed, why, cap);
 }
@@ -151,7 +157,7 @@ void provision_do_env_resize(struct daemon *d, struct rpc_call *call)
     const char *name = rpc_text(call, "env");
     uint64_t guests = rpc_number_or(call, "guests", UINT64_MAX);
     const char *surplus = rpc_text(call, "surplus_id");
-    bool force = rpc_flag(call, "force");
+    bool only = rpc_flag(call, "only"), force = rpc_flag(call, "force");
     char why[300] = "";
     struct vi_id job, confirmed = {0};
 
@@ -163,9 +169,10 @@ void provision_do_env_resize(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_EINVAL, "`%s` is not the `surplus_id` of a job", surplus);
     } else if (!e) {
         envs_refuse_name(d, call, name);
-    } else if (!rpc_failed(call,
-                           resize(d, e, &job, (unsigned)guests, force, &confirmed, why, sizeof why),
-                           why)) {
+    } else if (!rpc_failed(
+                   call,
+                   resize(d, e, &job, (unsigned)guests, only, force, &confirmed, why, sizeof why),
+                   why)) {
         put_id(rpc_begin_map(call), "job", &job);
         rpc_end(call);
     }

@@ -254,44 +254,47 @@ static unsigned node_number(const struct shell *s, const char *name)
     return is_node_or_head(s, name) ? (unsigned)node_list_number(s->env, name) : 0;
 }
 
-/* A resize to the present size makes the node that is missing. */
-static int rebuild(struct shell *s)
+static int delete_node(struct shell *s)
 {
-    const struct cli_param *node = CLI_PARAM("guest", s->guest);
-    unsigned size = 0;
-    int err = cli_call(s->c, "env.show", CLI_PARAM("name", s->env), &s->answer);
-    if (err)
-        return cli_ended(s->c, err);
-
-    if (!cli_is_true(&s->answer, "grant.rebuild"))
-        return cli_fail_with(VI_EAUTH, "your grant doesn't allow rebuilding: ask the operator");
-    if (!node_number(s, s->guest))
-        return cli_fail("%s is not a node, so it can't be rebuilt", s->guest);
-    if (cli_length(cli_get(&s->answer, "missing")))
-        return cli_fail("some hosts don't answer, so no node can be made: try again later");
-
-    for (const msgpack_object *g = NULL; cli_each(cli_get(&s->answer, "guests"), &g);) {
-        unsigned number = node_number(s, cli_text(g, "name"));
-        size = number > size ? number : size;
-    }
-    if (size > cli_get_number(&s->answer, "grant.max_guests", 0))
-        return cli_fail_with(VI_EAUTH,
-                             "you have more nodes than your grant allows: use `resize` first");
-
-    err = cli_call(s->c, "guest.remove",
-                   CLI_PARAMS(P_TEXT("guest", s->guest), P_NUMBER("check", 1)), &s->answer);
+    int err = cli_call(s->c, "guest.remove",
+                       CLI_PARAMS(P_TEXT("guest", s->guest), P_NUMBER("check", 1)), &s->answer);
     if (err)
         return cli_ended(s->c, err);
     if (confirm(s, "the disks and snapshots", s->guest))
         return CLI_FAILED;
 
     err = operate(s, "guest.stop", CLI_PARAMS(P_TEXT("guest", s->guest), P_NUMBER("force", 1)));
-    if (err || (err = operate(s, "guest.remove", node)))
+    if (err || (err = operate(s, "guest.remove", CLI_PARAM("guest", s->guest))))
         return cli_ended(s->c, err);
 
-    fprintf(stderr, "%s is deleted. If this command fails now, `resize %u` makes it anew.\n",
-            s->guest, size);
-    err = operate(s, "env.resize", CLI_PARAMS(P_TEXT("env", s->env), P_NUMBER("guests", size)));
+    fprintf(stderr, "%s is deleted. If this command fails now, repeat it.\n", s->guest);
+    return CLI_OK;
+}
+
+/* Also makes a node that is missing, as after the loss of its host. */
+static int rebuild(struct shell *s)
+{
+    unsigned number = node_number(s, s->guest);
+    bool exists = false;
+    int err = cli_call(s->c, "env.show", CLI_PARAM("name", s->env), &s->answer);
+    if (err)
+        return cli_ended(s->c, err);
+
+    if (!cli_is_true(&s->answer, "grant.rebuild"))
+        return cli_fail_with(VI_EAUTH, "your grant doesn't allow rebuilding: ask the operator");
+    if (!number)
+        return cli_fail("%s is not a node, so it can't be rebuilt", s->guest);
+    if (cli_length(cli_get(&s->answer, "missing")))
+        return cli_fail("some hosts don't answer, so no node can be made: try again later");
+
+    for (const msgpack_object *g = NULL; cli_each(cli_get(&s->answer, "guests"), &g);)
+        exists |= cli_text_is(g, "name", s->guest);
+    if (exists && (err = delete_node(s)))
+        return err;
+
+    err = operate(
+        s, "env.resize",
+        CLI_PARAMS(P_TEXT("env", s->env), P_NUMBER("guests", number), P_FLAG("only", true)));
     return conclude(s, err, "is rebuilt");
 }
 
