@@ -92,6 +92,8 @@ static void describe_grant(struct daemon *d, const char *name, struct vi_writer 
     vi_write_bool(w, g->may_rebuild);
     vi_write_uint(w, g->max_snapshots);
     vi_write_uint(w, g->max_running_vcpus);
+    vi_write_uint(w, g->run_time_s);
+    vi_write_uint(w, g->max_run_time_s);
 }
 
 static void describe_replicas(struct daemon *d, const char *name, struct vi_writer *w)

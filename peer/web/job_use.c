@@ -119,6 +119,7 @@ static const struct job_use_span *write_job(struct vi_writer *w, const struct jo
     double sum[ARRAY_SIZE(states)] = {0}, counted_until[ARRAY_SIZE(states)] = {0};
     double since = list->now - p->seconds;
     const struct job_use_span *s = first, *latest = first;
+    char environment[TEXT_BYTES];
 
     for (; s < list->all + list->n && !strcmp(s->id, first->id); s++) {
         double from = fmax(fmax(s->from, since), counted_until[s->state]);
@@ -134,6 +135,10 @@ static const struct job_use_span *write_job(struct vi_writer *w, const struct jo
     put_text(w, "period", p->name);
     put_text(w, "id", latest->id);
     put_text(w, "name", latest->name);
+    /* The name of a start's job ends with its nodes, as in "physics[1-4]". */
+    snprintf(environment, sizeof environment, "%.*s", (int)strcspn(latest->name, "["),
+             latest->name);
+    put_text(w, "environment", environment);
     put_text(w, "group", latest->group);
     put_number(w, "last", latest->to);
     for (unsigned i = 0; i < ARRAY_SIZE(states); i++)

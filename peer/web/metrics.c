@@ -421,9 +421,9 @@ static void write_protection(FILE *out, const msgpack_object *r)
 
 static void write_jobs(FILE *out, const msgpack_object *jobs)
 {
-    static const char *const labels[] = {"environment", "name", "id", "id", NULL};
-    static const char *const with_state[] = {"environment", "name",  "id", "id",
-                                             "state",       "state", NULL};
+    static const char *const labels[] = {"environment", "name", "id", "id", "job_id", "job", NULL};
+    static const char *const with_state[] = {"environment", "name",  "id",    "id", "job_id",
+                                             "job",         "state", "state", NULL};
     static const struct figure vcpus = {"violin_job_vcpus", "vCPUs of the job's nodes.", "vcpus",
                                         1};
     static const struct figure times[] = {
@@ -437,8 +437,8 @@ static void write_jobs(FILE *out, const msgpack_object *jobs)
 
 static void write_job_use(FILE *out, const msgpack_object *use)
 {
-    static const char *const by_job[] = {"environment", "name",   "id",     "id", "group",
-                                         "group",       "period", "period", NULL};
+    static const char *const by_job[] = {"environment", "environment", "job_id", "id", "group",
+                                         "group",       "period",      "period", NULL};
     static const char *const by_group[] = {"group", "name", "period", "period", NULL};
     static const struct figure jobs[] = {
         {"violin_job_past_running_seconds", "Time for which the job has run in the period.",

@@ -266,8 +266,13 @@ static void judge(struct envmoves *s, vi_time now, const struct envmove_look *ca
     unsigned domains = c->tally[HOME].guests > 0;
     struct envmove_tally abroad = sum_abroad(c, &domains);
     bool complete = c->answered == (1U << c->n) - 1;
+    const struct envmove_hooks *h = &s->cfg.hooks;
 
     t->whole = false;
+    if (domains > 1 && h->has_several_jobs && h->has_several_jobs(h->arg, &t->is.env)) {
+        is_whole(s, now, t, false);
+        return;
+    }
     if (abroad.moving || c->tally[HOME].moving || envmove_lead_busy(s, &t->is.env))
         return;
     if (abroad.guests && !fits(s, capacity, &abroad, wanted_pct(s, now, t, &abroad)))

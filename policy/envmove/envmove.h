@@ -175,6 +175,8 @@ struct envmove_hooks {
     /* As turns_planned(). A job with a turn only moves when that decides so, and to its hosts. It
      * may be NULL. */
     int (*turn)(void *arg, const struct vi_id *env, struct vi_id hosts[ENVMOVE_GUESTS]);
+    /* As turns_divides(). Such an environment is neither reunited nor recalled. It may be NULL. */
+    bool (*has_several_jobs)(void *arg, const struct vi_id *env);
     /* A clock that the hosts of a domain share. NULL: `now` is one. */
     vi_time (*wall)(void *arg);
 };

@@ -190,10 +190,10 @@ struct policy_snapshot {
     unsigned n_unmanaged;
     uint32_t dom0_weight, dom0_own_weight; /* 0: not known, so they stay */
     uint64_t cpu, tsc;                     /* for the summary, see struct policy_load */
-    bool has_pool, has_failed, disk_known; /* the same */
-    uint64_t disk_free_kb;                 /* the same */
-    uint32_t pool_cpus;                    /* the same */
-    struct vi_id self;                     /* this host's id, which rules may name */
+    bool has_pool, has_failed, disk_known, knows_serials; /* the same */
+    uint64_t disk_free_kb;                                /* the same */
+    uint32_t pool_cpus;                                   /* the same */
+    struct vi_id self;                                    /* this host's id, which rules may name */
     /* The rules of environments that have guests here, and where their guests on other hosts
      * are. */
     struct policy_rules rules;

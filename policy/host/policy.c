@@ -329,6 +329,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     p->load.tsc = s->tsc;
     p->load.has_pool = s->has_pool;
     p->load.has_failed = s->has_failed;
+    p->load.knows_serials = s->knows_serials;
     p->load.disk_known = s->disk_known;
     p->load.disk_free_kb = s->disk_free_kb;
     p->load.pool_cpus = s->pool_cpus;

@@ -56,7 +56,8 @@ struct policy_load {
 
     bool disk_known; /* the next field is valid */
     uint64_t disk_free_kb;
-    bool has_failed; /* the host has just failed to create a guest, so it is chosen last */
+    bool has_failed;    /* the host has just failed to create a guest, so it is chosen last */
+    bool knows_serials; /* its release keeps an environment's jobs apart: see turn_job_id() */
 };
 
 struct place_host {

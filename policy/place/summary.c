@@ -20,8 +20,9 @@ enum { SPEED_SHIFT = 16, DORMANT_SHIFT = 24, BYTE_MOST = 255 };
 enum { DETAILS_SHIFT = 32, YIELD_SHIFT = 8, YIELD_MASK = 127, NODE_SHIFT = 15, NODE_MASK = 511 };
 enum { NODE_FREE_SHIFT = 24 }; /* in 255ths of the memory */
 /* The field `storage`. */
-enum { HAS_POOL = 1, HAS_FAILED = 2, DISK_SHIFT = 2, POOL_CPUS_SHIFT = 10, POOL_CPUS_MASK = 4095 };
-enum { OTHER_POOLS_SHIFT = 22 }; /* in 255ths of the demand */
+enum { HAS_POOL = 1, HAS_FAILED = 2, KNOWS_SERIALS = 4 };
+enum { DISK_SHIFT = 3, POOL_CPUS_SHIFT = 11, POOL_CPUS_MASK = 4095 };
+enum { OTHER_POOLS_SHIFT = 23 }; /* in 255ths of the demand */
 #define DISK_STEPS      8        /* for a factor of two */
 #define CPU_SPEED_LEAST 32.0     /* MHz, on a logarithmic scale */
 #define CPU_SPEED_STEPS 24       /* for a factor of two */
@@ -138,7 +139,8 @@ static uint64_t pack_storage(const struct policy_load *l)
     uint64_t disk = l->disk_known && steps <= BYTE_MOST ? (uint64_t)steps : 0;
     double other_pools = l->demand_pct > 0 ? fmin(1, l->other_pools_pct / l->demand_pct) : 0;
 
-    return (l->has_pool ? HAS_POOL : 0U) | (l->has_failed ? HAS_FAILED : 0U) | disk << DISK_SHIFT |
+    return (l->has_pool ? HAS_POOL : 0U) | (l->has_failed ? HAS_FAILED : 0U) |
+           (l->knows_serials ? KNOWS_SERIALS : 0U) | disk << DISK_SHIFT |
            vi_lesser(l->pool_cpus, POOL_CPUS_MASK) << POOL_CPUS_SHIFT |
            (uint64_t)lround(other_pools * BYTE_MOST) << OTHER_POOLS_SHIFT;
 }
@@ -149,6 +151,7 @@ static void unpack_storage(struct policy_load *l, uint64_t all)
 
     l->has_pool = all & HAS_POOL;
     l->has_failed = all & HAS_FAILED;
+    l->knows_serials = all & KNOWS_SERIALS;
     l->disk_known = steps > 0;
     l->disk_free_kb = l->disk_known ? (uint64_t)ceil(1024 * exp2((steps - 1) / DISK_STEPS)) : 0;
     l->pool_cpus = all >> POOL_CPUS_SHIFT & POOL_CPUS_MASK;
@@ -176,7 +179,7 @@ int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
     s.more &= UINT32_MAX;
     if (n < 0 && cap >= POLICY_SUMMARY)
         n = encode_as(summary, &s, out, cap);
-    s.storage &= HAS_POOL | HAS_FAILED;
+    s.storage &= HAS_POOL | HAS_FAILED | KNOWS_SERIALS;
     return n < 0 && cap >= POLICY_SUMMARY ? encode_as(summary, &s, out, cap) : n;
 }
 

@@ -19,7 +19,7 @@
 static bool competes(const struct turn_job *j)
 {
     return j->is.at_home && (j->shape.is_active || j->wish.is_firm) && !j->hindrance.is_stuck &&
-           !turn_away_is_chosen(j);
+           !turn_away_is_chosen(j) && (j->shape.is_active || !j->overlap);
 }
 
 static bool computes(const struct turn_job *j)
@@ -64,16 +64,30 @@ static void fade(struct turn_book *b, double factor)
         b->order[i]->charged_cpu_s *= factor;
 }
 
+/* The job's hosts have kept the account for this representative. They don't know which part of it
+ * is the job's own, so all of its turn counts as that. */
+static void recall(struct turn_job *j, struct turn_account *a)
+{
+    if (j->recalled_cpu_s <= 0)
+        return;
+
+    a->cpu_s = fmax(a->cpu_s, j->recalled_cpu_s);
+    j->charged_cpu_s = fmin(j->recalled_cpu_s, j->shape.vcpus * j->used_s);
+    j->recalled_cpu_s = 0;
+}
+
 /* Returns how many accounts have a job that waits. */
 static unsigned count_demand(struct turn_book *b)
 {
     unsigned waiting = 0;
 
     for (unsigned i = 0; i < b->n_jobs; i++) {
-        const struct turn_job *j = b->order[i];
+        struct turn_job *j = b->order[i];
         struct turn_account *a = competes(j) ? account_of(b, j) : NULL;
         if (!a)
             continue;
+
+        recall(j, a);
 
         bool waits = !computes(j) && !j->is_planned;
         waiting += waits && !a->waits;
@@ -115,6 +129,7 @@ void turn_accounts_update(struct turn_book *b, double passed_s)
             a->cpu_s += j->shape.vcpus * passed_s;
             j->charged_cpu_s += j->shape.vcpus * passed_s;
         }
+        j->account_cpu_s = a->cpu_s;
         if (j->class == TURN_CLASS_USUAL && (a->cpu_s - j->charged_cpu_s) / a->shares > allowed)
             j->class = TURN_CLASS_OVER_SHARE;
     }

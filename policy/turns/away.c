@@ -345,19 +345,23 @@ static struct turn_wish wish_of(const struct turn_job *j)
         a->request = j->wish.request;
     else if (!a->left_at)
         a->request = (struct turn_request){TURN_WISH_MOVE, .nodes = j->shape.nodes,
-                                           .vcpus = j->shape.node_vcpus, .kb = j->shape.node_kb};
+                                           .vcpus = j->shape.node_vcpus, .kb = j->shape.node_kb,
+                                           .numbers = j->numbers};
 
     return (struct turn_wish){
-        a->request, .is_firm = a->chosen, .most_harm = a->chosen ? a->most_harm : 0,
+        a->request,
+        .is_firm = a->chosen,
+        .most_harm = a->chosen ? a->most_harm : 0,
         .is_taken =
             a->chosen && (a->request.kind == TURN_WISH_MOVE ? a->left_at > 0 : j->wish.is_taken),
-        .is_parked = j->is_parked};
+        .is_parked = j->is_parked,
+        .run_time_s = j->serial ? j->terms.run_time_s : 0};
 }
 
 static vi_time say(struct turns *s, vi_time now, struct turn_job *j, struct turn_ask *k)
 {
     const struct envmove_hooks *h = &s->cfg.hooks.domains;
-    struct turn_msg m = {TURN_MSG_WISH, j->env, .times = turn_times_of(j)};
+    struct turn_msg m = {TURN_MSG_WISH, j->env, .times = turn_times_of(j), .serial = j->serial};
     struct vi_id its_rep = {0};
     bool asks = is_asked(now, j->away, k);
     if (!asks && k->said == SAID_NOTHING)

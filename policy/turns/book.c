@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/amount.h"
+
 #define GRACE_PERIODS 2 /* in which a new representative hears from all hosts */
 #define DECISION_GAP  (20 * VI_MSEC)
 /* A job ends on all its hosts at once, but their reports don't come at once. */
@@ -130,44 +132,69 @@ static void take_room(struct turns *s, vi_time now, const struct vi_id *from,
 
 /* ---- jobs ---- */
 
-struct turn_job *turn_job_find(const struct turn_book *b, const struct vi_id *env)
+struct turn_job *turn_job_find(const struct turn_book *b, const struct vi_id *id)
 {
-    unsigned at = b ? id_index_find(&b->jobs, env) : ID_INDEX_NONE;
+    unsigned at = b ? id_index_find(&b->jobs, id) : ID_INDEX_NONE;
 
     return at == ID_INDEX_NONE ? NULL : b->by_slot[at];
 }
 
-/* An environment that isn't known yet is taken for one of this domain without a `run-time`. */
-static void read_terms(const struct turns *s, struct turn_job *j)
+/* Returns the longest estimate that the job's starts have given it. */
+static uint32_t run_time_of(const struct turn_job *j, uint32_t of_env, uint32_t so_far)
 {
-    const struct turns_hooks *h = &s->cfg.hooks;
+    uint64_t seconds = j->serial ? j->wish.run_time_s : of_env;
+    const struct turn_spot *x;
 
-    if (h->terms(h->domains.arg, &j->env, &j->terms) &&
-        h->domains.env(h->domains.arg, &j->env, &j->is))
-        return;
-    j->terms = (struct turn_terms){0};
-    j->is = (struct envmove_env){.at_home = true};
+    EACH_SPOT (j, x)
+        seconds = vi_greater(seconds, x->is.run_time_s);
+    if (!seconds) /* its wish has ended, and its nodes aren't reported yet */
+        seconds = so_far ? so_far : of_env;
+    return (uint32_t)vi_greater(seconds, j->joined_s);
 }
 
-/* NULL: there is no room for another. */
-static struct turn_job *job_of(struct turns *s, vi_time now, const struct vi_id *env)
+/* Returns the environment's `run-time`. One that isn't known yet is taken for one of this domain
+ * without any. */
+static uint32_t read_terms(const struct turns *s, struct turn_job *j)
 {
+    const struct turns_hooks *h = &s->cfg.hooks;
+    const uint32_t so_far = j->terms.run_time_s;
+
+    if (!h->terms(h->domains.arg, &j->env, &j->terms) ||
+        !h->domains.env(h->domains.arg, &j->env, &j->is)) {
+        j->terms = (struct turn_terms){0};
+        j->is = (struct envmove_env){.at_home = true};
+    }
+
+    const uint32_t of_env = j->terms.run_time_s;
+    j->terms.run_time_s = of_env ? run_time_of(j, of_env, so_far) : 0;
+    return of_env;
+}
+
+/* NULL: there is no room for another, or its id is that of another environment's job. */
+static struct turn_job *job_of(struct turns *s, vi_time now, const struct vi_id *env,
+                               uint32_t serial)
+{
+    const struct vi_id id = turn_job_id(env, serial);
     struct turn_book *b = s->book;
-    struct turn_job *j = turn_job_find(b, env);
-    if (j || b->n_jobs == TURN_JOBS || !(j = calloc(1, sizeof *j)))
-        return j;
+    struct turn_job *j = turn_job_find(b, &id);
+    if (j)
+        return j->serial == serial ? j : NULL;
+    if (b->n_jobs == TURN_JOBS || !(j = calloc(1, sizeof *j)))
+        return NULL;
     if (!(j->spot = turn_grown(NULL, 0, sizeof *j->spot))) {
         free(j);
         return NULL;
     }
 
+    j->id = id;
     j->env = *env;
+    j->serial = serial;
     j->known_since = j->whole_at = now;
     while (b->by_slot[j->slot])
         j->slot++;
     b->by_slot[j->slot] = b->order[b->n_jobs++] = j;
-    id_index_put(&b->jobs, j->slot, env);
-    read_terms(s, j);
+    id_index_put(&b->jobs, j->slot, &id);
+    (void)read_terms(s, j);
     return j;
 }
 
@@ -215,6 +242,7 @@ static void inherit(const struct turns *s, vi_time now, struct turn_job *j, stru
     j->saving.wants_turn |= m->report.is_active;
     j->used_s = fmax(j->used_s, m->times.used_s);
     j->waited_s = fmax(j->waited_s, m->times.waited_s);
+    j->parked_s = fmax(j->parked_s, m->times.parked_s);
     j->seen.used_s = fmax(j->seen.used_s, m->times.used_s);
     j->seen.waited_s = fmax(j->seen.waited_s, m->times.waited_s);
     if (m->report.all_nodes > j->nodes_known) {
@@ -305,13 +333,13 @@ static enum turn_news take_wish(struct turns *s, vi_time now, struct turn_job *j
     bool is_same_asker =
         domain ? vi_id_equal(domain, &j->asker) : vi_id_equal(from, &j->wish_line.peer);
 
-    read_terms(s, j);
+    const uint32_t of_env = read_terms(s, j);
     if ((had->kind != TURN_WISH_NONE && !is_same_asker) || !may_wish(s, j, from, domain, r->kind))
         return TURN_OUTDATED;
 
     /* A start's wish can overtake the news of its estimate, and would be ranked by the last one. */
-    if (had->kind == TURN_WISH_NONE && r->kind != TURN_WISH_NONE && m->wish.run_time_s &&
-        m->wish.run_time_s != j->terms.run_time_s)
+    if (had->kind == TURN_WISH_NONE && r->kind != TURN_WISH_NONE && !j->serial &&
+        m->wish.run_time_s && m->wish.run_time_s != of_env)
         return TURN_OUTDATED;
 
     enum turn_news news = turn_line_hear(&j->wish_line, now, from, m);
@@ -345,6 +373,7 @@ static void take_row(vi_time now, struct turn_job *j, const struct vi_id *domain
 
     j->abroad = m->row;
     j->abroad.env = j->env;
+    j->abroad.serial = j->serial;
     j->abroad.domain = *domain;
     j->abroad.used_s = m->times.used_s;
     j->abroad.waited_s = m->times.waited_s;
@@ -358,12 +387,13 @@ static void take_row(vi_time now, struct turn_job *j, const struct vi_id *domain
 static bool may_concern(const struct turns *s, const struct vi_id *domain, const struct turn_msg *m)
 {
     const struct envmove_hooks *h = &s->cfg.hooks.domains;
+    const struct vi_id job = turn_job_id(&m->env, m->serial);
     struct envmove_env e;
 
     if (!domain)
         return m->kind == TURN_MSG_ROOM || m->kind == TURN_MSG_REPORT || m->kind == TURN_MSG_WISH;
     if (m->kind == TURN_MSG_ANSWER)
-        return turn_job_find(s->book, &m->env);
+        return turn_job_find(s->book, &job);
     if (!h->env(h->arg, &m->env, &e))
         return false;
     return m->kind == TURN_MSG_WISH || (m->kind == TURN_MSG_ROW && e.at_home &&
@@ -381,11 +411,13 @@ void turn_book_message(struct turns *s, vi_time now, const struct vi_id *from,
     }
 
     struct turn_book *b = s->book;
-    struct turn_job *j = job_of(s, now, &m->env);
+    struct turn_job *j = job_of(s, now, &m->env, m->serial);
     enum turn_news news = TURN_OUTDATED;
     if (!j)
         return;
 
+    if (!domain && !turns_knows_all(s, now))
+        j->recalled_cpu_s = fmax(j->recalled_cpu_s, m->times.account_cpu_s);
     if (m->kind == TURN_MSG_REPORT)
         news = take_report(s, now, j, from, m);
     else if (m->kind == TURN_MSG_WISH)
@@ -443,7 +475,7 @@ void turn_book_decide(struct turns *s, vi_time now)
     b->decide_at = b->refreshed + s->cfg.period;
 
     for (unsigned i = 0; i < b->n_jobs; i++) {
-        read_terms(s, b->order[i]);
+        (void)read_terms(s, b->order[i]);
         turn_job_update(s, now, b->order[i], passed_s);
     }
     if (!turns_knows_all(s, now)) {
@@ -451,8 +483,14 @@ void turn_book_decide(struct turns *s, vi_time now)
         return;
     }
 
-    for (unsigned i = 0; i < b->n_jobs; i++)
-        b->order[i]->class = turn_class_of(b->order[i], now);
+    turn_find_overlaps(b);
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        struct turn_job *j = b->order[i];
+
+        if (j->joined_s)
+            (void)read_terms(s, j);
+        j->class = turn_class_of(j, now);
+    }
     turn_accounts_update(b, passed_s);
     turn_decide(s, now);
 }

@@ -155,13 +155,12 @@ static bool may_park_others(struct decision *d, unsigned vcpus)
     return !wasted;
 }
 
-/* Stopped nodes only take their disks along. Those that can't fit anywhere start where they are, or
- * they would wait for ever. */
+/* Stopped nodes only take their disks along. */
 static bool fit_stopped_nodes(struct decision *d, struct turn_quote *out)
 {
     const struct turn_job *j = d->j;
     struct turn_quote elsewhere;
-    bool stay = j->wish.request.stays || (j->never && !turn_away_why(j));
+    bool stay = turn_job_stays(j);
     bool may_move = !stay && turn_fit(d->b, d->position, &elsewhere);
     double cost = may_move ? turn_cost(d->b, j, &elsewhere, rearranging_s(d->b, j)) : INFINITY;
 
@@ -241,6 +240,8 @@ static void take_best_place(struct decision *d, double cost, double loss)
 
     bool may_gain_abroad = !j->saving.is_ordered && !(is_better && is_ideal(d, &here)) &&
                            turn_cost(d->b, j, &ideal, turn_away_least_s(d->s, j)) < cost;
+    /* A move takes all of an environment's nodes along. */
+    may_gain_abroad = may_gain_abroad && !(j->shape.running && turn_has_siblings(d->b, j));
     if (!may_gain_abroad)
         turn_away_end(d->s, d->now, j, false);
     else if (!turn_away_ask(d->s, d->now, j) || turn_away_choose(d->s, d->now, j, cost))
@@ -371,7 +372,6 @@ static void go_on_or_wait(struct decision *d)
     else if (!j->is_planned)
         turn_wait_in_place(j);
 
-    /* Further nodes of a job that has its turn just join it. */
     answer(j, j->wish.request.kind == TURN_WISH_MOVE ? ANSWER_WAITS : ANSWER_PLACED);
 }
 
@@ -585,7 +585,7 @@ static void go_on_waiting(struct decision *d)
 {
     struct turn_job *j = d->j;
     bool is_hopeless = j->never && !turn_away_why(j);
-    bool stays = is_hopeless && turn_job_starts_nodes(j);
+    bool stays = is_hopeless && turn_job_stays(j);
 
     if (j->never && !stays) {
         j->why = is_hopeless ? j->never : turn_away_why(j);
@@ -611,10 +611,11 @@ static void grant_wish(struct decision *d)
     struct turn_job *j = d->j;
     const struct turn_request *r = &j->wish.request;
     bool is_own = vi_id_is_zero(&j->asker);
+    bool has_nodes = j->shape.running && r->kind != TURN_WISH_MOVE; /* so it stays here */
 
-    if (!vi_id_is_zero(&r->domain))
+    if (!has_nodes && !vi_id_is_zero(&r->domain))
         turn_away_bind(d->now, j, &r->domain);
-    if (turn_away_follow(d->s, d->now, j))
+    if (!has_nodes && turn_away_follow(d->s, d->now, j))
         return;
 
     answer(j, ANSWER_WAITS);
@@ -623,57 +624,15 @@ static void grant_wish(struct decision *d)
         j->judged_at = d->now;
     }
 
-    if (j->wish.is_taken || (j->shape.running && r->kind != TURN_WISH_MOVE))
+    if (j->wish.is_taken || j->shape.nodes > TURN_NODES) /* no plan has so many */
         answer(j, ANSWER_PLACED);
-    else if (is_own && !r->stays)
+    else if (is_own && !r->stays && !has_nodes)
         take_best_place(d, INFINITY, turn_job_starts_nodes(j));
-    else if (!j->shape.running)
+    else if (has_nodes ? !turn_away_is_leaving(j) : !j->shape.running)
         place_for_asker(d);
 
     if (!j->is_planned && !turn_away_is_chosen(j) && j->answer.is == ANSWER_WAITS)
         go_on_waiting(d);
-}
-
-/* ---- further nodes of a job that runs, as a batch system starts them ---- */
-
-static void add_running(const struct turn_job *j, int sign)
-{
-    const struct turn_spot *x;
-
-    EACH_SPOT (j, x)
-        x->host->ahead += sign * (int)x->is.vcpus;
-}
-
-/* They park only jobs that the job would outrank with all its nodes. Idle nodes keep their CPUs. */
-static bool fit_further_nodes(struct decision *d, struct turn_quote *q)
-{
-    struct turn_job *j = d->j;
-    const struct turn_shape has = j->shape;
-    const struct turn_request *r = &j->wish.request;
-    const struct turn_spot *x;
-
-    j->shape.nodes += r->nodes;
-    j->shape.vcpus += r->nodes * r->vcpus;
-    bool fits = j->is.at_home || !exceeds_limits(d->b, j);
-
-    j->shape.nodes = r->nodes;
-    j->shape.vcpus = r->nodes * r->vcpus;
-    j->shape.running = 0;
-    j->never = TURN_WHY_NONE;
-    add_running(j, 1);
-    if (fits) {
-        fits = (fit_stopped_nodes(d, q) && may_park_others(d, has.vcpus + j->shape.vcpus)) ||
-               fit_by_saving(d);
-        if (!fits && j->wish.is_firm)
-            reserve(d);
-    }
-    add_running(j, -1);
-    d->b->most_nodes[has.node_vcpus] = -1;
-    j->shape = has;
-
-    EACH_SPOT (j, x)
-        x->host->picks += x->is.running;
-    return fits;
 }
 
 static bool has_changed_since_wish(const struct turn_job *j)
@@ -681,37 +640,37 @@ static bool has_changed_since_wish(const struct turn_job *j)
     return j->wish.is_firm && j->shape.running != j->ran_at_wish;
 }
 
-static bool adds_nodes(const struct turn_job *j)
+/* Returns whether the job waits for a place for nodes, and that isn't only a restore. */
+static bool awaits_nodes(const struct turn_job *j)
 {
-    return turn_job_starts_nodes(j) && !j->wish.is_taken && !j->shape.saved &&
-           (j->shape.running || has_changed_since_wish(j));
+    return turn_job_awaits_place(j) && !j->shape.saved &&
+           (j->wish.request.nodes || !j->shape.is_active);
 }
 
-static void add_nodes(struct decision *d)
+/* Places the job as a whole. Until it fits, those of its nodes that compute go on as they are. */
+static void place_or_wait(struct decision *d)
 {
     struct turn_job *j = d->j;
-    struct turn_answer a = {.is = ANSWER_WAITS};
 
-    if (has_changed_since_wish(j))
-        a.why = TURN_WHY_CHANGED;
-    else if (j->shape.running + j->wish.request.nodes > TURN_NODES)
-        a.is = ANSWER_PLACED; /* no plan has so many */
-    else if (turn_away_is_leaving(j) || !turn_has_its_cpus(j) || !fit_further_nodes(d, &a.quote))
-        a.why = j->why == TURN_WHY_NONE || j->why == TURN_WHY_GUESTS ? TURN_WHY_JOBS : j->why;
-    else if (j->wish.is_firm)
-        take_picks(d);
-    else
-        a.is = ANSWER_QUOTE;
+    j->why = j->overlap ? j->overlap : has_changed_since_wish(j) ? TURN_WHY_CHANGED : TURN_WHY_NONE;
+    if (j->why) {
+        j->until_s = 0;
+        answer(j, ANSWER_WAITS);
+        if (!j->shape.is_active)
+            turn_away_end(d->s, d->now, j, false);
+    } else {
+        grant_wish(d);
+    }
 
+    const struct turn_answer to_asker = j->answer;
     if (!j->is_planned && j->shape.is_active)
         go_on_or_wait(d);
-    j->answer = a;
+    j->answer = to_asker;
 }
 
 static void consider(struct decision *d)
 {
     struct turn_job *j = d->j;
-    enum turn_wish_kind kind = j->wish.request.kind;
     struct turn_spot *x;
 
     EACH_SPOT (j, x) {
@@ -726,12 +685,14 @@ static void consider(struct decision *d)
         j->has_turn = false; /* its nodes still come, and are parked */
     else if (j->is_planned)
         claim(d, false);
+    else if (j->saving.is_ordered && j->overlap == TURN_WHY_UNCLAIMED)
+        j->has_turn = false; /* its other nodes are restored together with these */
     else if (j->saving.is_ordered && j->shape.is_active)
         restore_or_wait(d);
     else if (j->saving.is_ordered)
         restore_idle_nodes(d);
-    else if (adds_nodes(j))
-        add_nodes(d);
+    else if (awaits_nodes(j))
+        place_or_wait(d);
     else if (j->shape.is_active)
         go_on_or_wait(d);
     else if (turn_job_is_wished(j))
@@ -744,13 +705,13 @@ static void consider(struct decision *d)
 
     if (j->is_plan_older)
         answer(j, ANSWER_WAITS);
+    else if (j->overlap)
+        j->answer = (struct turn_answer){.is = ANSWER_WAITS, .why = j->overlap};
     else if (turn_job_starts_nodes(j) && (j->saving.is_ordered || j->shape.saved))
         hold_start_of_saved_nodes(j);
     else if (j->is_planned)
         answer(j, turn_plan_is_ready(j) ? ANSWER_PLACED : ANSWER_PLACING);
-    else if (j->shape.is_active && kind == TURN_WISH_MAKE)
-        answer(j, ANSWER_PLACED); /* another order has given it its turn */
-    if (j->shape.is_active || (j->wish.is_firm && !turn_away_is_chosen(j)))
+    if (j->shape.is_active || (j->wish.is_firm && !j->overlap && !turn_away_is_chosen(j)))
         d->cpu_s += j->shape.vcpus * turn_left_s(j);
 }
 

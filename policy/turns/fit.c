@@ -86,7 +86,7 @@ static struct offer offer_beside(const struct turn_job *j, const struct turn_hos
 
     o = within_reservation(j, h, o);
     if (j->shape.running && !j->saving.is_ordered)
-        o.kb = (o.kb > 0 ? o.kb : 0) + turn_kb_of(j, h->own);
+        o.kb = (o.kb > 0 ? o.kb : 0) + turn_kb_of(j, h->running);
     return o;
 }
 
@@ -259,18 +259,50 @@ static bool pack_unequal(struct turn_book *b, const struct turn_job *j, offer_fn
     return true;
 }
 
-/* Sets the hosts' `picks`. There must be enough seats. False: unequal nodes still don't fit. */
+/* Returns whether the hosts of the running nodes that can't migrate offer them their CPUs. */
+static bool keeps_pinned_nodes(const struct turn_job *j, offer_fn *offer)
+{
+    const struct turn_spot *x;
+
+    EACH_SPOT (j, x)
+        if (j->shape.is_pinned && offer != offer_empty && seats(j, x->host, offer) < x->is.running)
+            return false;
+    return true;
+}
+
+/* Picks those hosts, and fills them first. Returns how many nodes are left. */
+static unsigned pick_pinned_hosts(const struct turn_job *j, offer_fn *offer)
+{
+    unsigned left = j->shape.nodes - j->shape.running;
+    const struct turn_spot *x;
+
+    EACH_SPOT (j, x) {
+        uint64_t free_slots =
+            x->is.running ? vi_excess(seats(j, x->host, offer), x->is.running) : 0;
+        unsigned further = (unsigned)vi_lesser(free_slots, left);
+
+        x->host->picks = x->is.running + further;
+        left -= further;
+    }
+    return left;
+}
+
+/* Sets the hosts' `picks`. There must be enough seats. False: unequal or pinned nodes still don't
+ * fit. */
 static bool pack(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
 {
     struct turn_host *h;
     if (turn_has_unequal_nodes(j))
         return pack_unequal(b, j, offer);
+    if (!keeps_pinned_nodes(j, offer))
+        return false;
 
     spare_threads(b, j, offer);
     uint32_t speed = best_speed(b, j, offer);
     EACH_BOOKED_HOST(b, h)
     h->picks = 0;
-    for (unsigned left = j->shape.nodes, hosts = 1; left > 0; hosts++) {
+    unsigned left = j->shape.is_pinned ? pick_pinned_hosts(j, offer) : j->shape.nodes;
+    for (unsigned hosts = 1; left > 0; hosts++) {
         unsigned most = left - (unsigned)vi_excess(j->shape.least_hosts, hosts);
         struct turn_host *best = NULL;
 
@@ -524,7 +556,7 @@ static struct offer offer_cpus_alone(const struct turn_job *j, const struct turn
 
 static bool would_fit(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
 {
-    return is_enough(j, count_seats(b, j, offer)) &&
+    return is_enough(j, count_seats(b, j, offer)) && keeps_pinned_nodes(j, offer) &&
            (!turn_has_unequal_nodes(j) || pack_unequal(b, j, offer));
 }
 
@@ -611,7 +643,7 @@ static enum turn_why why_not_in_place(const struct turn_job *j, const struct tur
 {
     uint64_t vcpus = (uint64_t)turn_cpus_of(j, h->own);
     int needs = (int)(stay ? vi_lesser(vcpus, h->is.all_cpus) : vcpus);
-    int64_t kb = turn_kb_of(j, h->own);
+    int64_t kb = turn_kb_of(j, h->own - h->running);
 
     if (turn_has_unequal_nodes(j)) /* it isn't known which of them are there */
         kb = (int64_t)vi_lesser((uint64_t)kb, h->is.kb);
@@ -620,11 +652,11 @@ static enum turn_why why_not_in_place(const struct turn_job *j, const struct tur
         return TURN_WHY_LENDER;
     if (needs > cpus_beside(j, h, h->ahead))
         return h->ahead ? TURN_WHY_JOBS : TURN_WHY_GUESTS;
-    if (kb > free_kb_for(j, h))
+    if (kb && kb > free_kb_for(j, h))
         return kb > h->free_kb ? TURN_WHY_MEMORY : TURN_WHY_LENDER;
 
     const struct offer allowed = within_reservation(j, h, (struct offer){needs, kb});
-    if (allowed.cpus < needs || allowed.kb < kb)
+    if (allowed.cpus < needs || (kb && allowed.kb < kb))
         return TURN_WHY_RESERVED;
     return !stay && h->permitted < h->own ? TURN_WHY_GUESTS : TURN_WHY_NONE;
 }

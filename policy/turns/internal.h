@@ -15,6 +15,7 @@
 /* A head that Violin has prepared keeps its connections to saved nodes for over eight hours. This
  * leaves the time to make room for them. */
 #define TURN_HEAD_WAITS (6 * VI_HOUR)
+#define TURN_HOSTS_TOLD 16 /* of a job that has ended */
 
 #define EACH_SPOT(j, x)        for (x = (j)->spot; x < (j)->spot + (j)->n_spots; x++)
 #define EACH_BOOKED_HOST(b, h) for (h = (b)->host; h < (b)->host + (b)->n_hosts; h++)
@@ -27,7 +28,8 @@ static inline vi_time turn_sooner(vi_time a, vi_time b)
 /* ---- a host's own parts ---- */
 
 struct turn_share {
-    struct vi_id env;
+    struct vi_id id, env;
+    uint32_t serial;
     struct turn_line line;
     struct turn_report is;
     struct turn_order order;
@@ -36,7 +38,7 @@ struct turn_share {
     /* Of the present look. */
     unsigned ran_before;
     double demand_pct;
-    bool has_new_node, has_migrating_node;
+    bool has_new_node, has_new_turn, has_migrating_node;
     unsigned held; /* nodes */
 
     vi_time active_until, busy_since; /* busy_since is 0 while its nodes are idle */
@@ -46,14 +48,14 @@ struct turn_share {
 };
 
 struct turn_asking {
-    struct vi_id env;
+    struct vi_id id, env;
     struct turn_line line;
     struct turn_wish wish;
     vi_time renewed;
     bool has_fitted; /* so it isn't refused because a host is away for a while */
     struct turn_answer answer;
     struct turn_place place;
-    uint32_t until_s;
+    struct turn_times times;
 };
 
 /* ---- the representative's book ---- */
@@ -98,6 +100,7 @@ struct turn_host {
     bool is_avoided;
     int released, lacking;
     unsigned own, picks; /* nodes that the job has there, and would get */
+    unsigned running;    /* of `own`: those that aren't stopped */
     unsigned permitted;  /* nodes that the filter allows there, whatever is free */
 };
 
@@ -126,6 +129,8 @@ struct turn_shape {
     bool is_active, is_movable, may_be_parked;
     unsigned saved;             /* of `running` */
     uint32_t save_s, restore_s; /* on its slowest host */
+    uint64_t numbers;           /* the set of the nodes that its hosts report */
+    bool is_pinned;             /* its running nodes keep their hosts while further ones come */
 };
 
 /* Jobs of an earlier class come first, whatever their ranks are. */
@@ -187,16 +192,21 @@ struct turn_away {
 };
 
 struct turn_job {
-    struct vi_id env;
-    unsigned slot; /* in the book's index */
+    struct vi_id id, env;
+    uint32_t serial;
+    uint64_t numbers; /* the set of its nodes, with lost ones and those that are to come */
+    unsigned slot;    /* in the book's index */
     vi_time known_since;
     struct turn_terms terms;
     struct envmove_env is;
     double used_s, waited_s;
-    double wasted_s;      /* of `waited_s`: it was parked, and most of its CPUs were idle */
-    vi_time active_at;    /* when it was last active */
-    uint32_t estimate_s;  /* its `run-time` then */
-    double charged_cpu_s; /* the part of its account's use that is of this turn */
+    double parked_s;       /* of `waited_s` */
+    double wasted_s;       /* of `waited_s`: it was parked, and most of its CPUs were idle */
+    vi_time active_at;     /* when it was last active */
+    uint32_t estimate_s;   /* its `run-time` then */
+    double charged_cpu_s;  /* the part of its account's use that is of this turn */
+    double recalled_cpu_s; /* of its account, as the last representative has counted it */
+    double account_cpu_s;
     /* A visitor's rank goes by these, since its home can state any times, and change `run-time`. */
     struct turn_seen {
         double used_s, waited_s;   /* in this domain */
@@ -224,6 +234,13 @@ struct turn_job {
     struct turn_hindrance never_for;
     bool has_lost_asker;               /* its wish has lapsed with the host that has its order */
     unsigned asked_nodes, asked_vcpus; /* by that wish */
+    enum turn_why overlap; /* why other jobs of its environment hold its start up; or NONE */
+    uint32_t joined_s;     /* the longest run time of the starts that wait to join it */
+
+    /* For the history. */
+    uint64_t ran_numbers;
+    unsigned n_ran_on;
+    struct vi_id ran_on[TURN_HOSTS_TOLD];
 
     /* The latest decision. */
     enum turn_class class;
@@ -355,7 +372,7 @@ void *turn_grown(void *array, unsigned n, size_t size);
 struct turn_room turn_room_of(const struct policy_load *l, double claimed_pct, double yielding_pct);
 void turn_shares_look(struct turns *s, vi_time now);
 void turn_shares_ordered(struct turns *s, vi_time now, const struct turn_msg *m);
-void turn_shares_stayed(struct turns *s, const struct vi_id *env);
+void turn_shares_stayed(struct turns *s, const struct vi_id *env, uint32_t serial);
 
 /* wish.c */
 void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
@@ -365,7 +382,7 @@ void turn_wishes_say(struct turns *s, vi_time now);
 
 /* book.c */
 void turn_book_close(struct turns *s);
-struct turn_job *turn_job_find(const struct turn_book *b, const struct vi_id *env);
+struct turn_job *turn_job_find(const struct turn_book *b, const struct vi_id *id);
 /* Adds it if the job has none there. NULL: there is no memory. */
 struct turn_spot *turn_spot_of(struct turn_job *j, struct turn_host *h, vi_time now);
 /* `domain` is the sender's, or NULL for a member. */
@@ -383,6 +400,10 @@ void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double pa
 /* Does somebody wait for a place for it, or for a quote? */
 bool turn_job_is_wished(const struct turn_job *j);
 bool turn_job_starts_nodes(const struct turn_job *j);
+/* Returns whether nodes are to be made or started, and the asker hasn't got their place yet. */
+bool turn_job_awaits_place(const struct turn_job *j);
+/* Returns whether its stopped nodes can only start on the hosts that have them. */
+bool turn_job_stays(const struct turn_job *j);
 /* Returns the CPUs that the job takes on the spot's host while it has its turn. */
 int turn_claim_at(const struct turn_job *j, const struct turn_spot *x);
 /* Returns the memory that the job's plan keeps on the spot's host. */
@@ -396,6 +417,18 @@ bool turn_plan_is_ready(const struct turn_job *j);
 void turn_job_rest(const struct turns *s, vi_time now, struct turn_job *j, bool has_failed);
 /* Tells its hosts and whoever has asked for it what is decided. Returns when more is due. */
 vi_time turn_job_say(struct turns *s, vi_time now, struct turn_job *j);
+
+/* overlap.c */
+/* Sets each job's `overlap` and `joined_s`. */
+void turn_find_overlaps(struct turn_book *b);
+/* Returns whether another job of its environment has nodes in this domain, or is to get some. */
+bool turn_has_siblings(const struct turn_book *b, const struct turn_job *j);
+
+/* ended.c */
+/* Notes where the job runs, and tells of it once its nodes have stopped. */
+void turn_watch_end(struct turns *s, struct turn_job *j);
+/* Tells of a job whose turn is over, unless it hasn't run since it was last told of. */
+void turn_tell_end(struct turns *s, struct turn_job *j);
 
 /* rank.c */
 /* Returns whether the job is a visitor without equal turns, which comes after all others. */

@@ -34,6 +34,25 @@ bool turn_job_starts_nodes(const struct turn_job *j)
     return j->wish.request.kind == TURN_WISH_START;
 }
 
+static bool brings_nodes(const struct turn_job *j)
+{
+    return turn_job_starts_nodes(j) || j->wish.request.kind == TURN_WISH_MAKE;
+}
+
+bool turn_job_awaits_place(const struct turn_job *j)
+{
+    return brings_nodes(j) && !j->wish.is_taken;
+}
+
+/* A whole environment that can't fit anywhere starts where it is, or it would never run again. A
+ * job with a serial is refused instead, since its owner can name fewer nodes. */
+bool turn_job_stays(const struct turn_job *j)
+{
+    bool is_hopeless = j->never && !turn_away_why(j);
+
+    return turn_job_starts_nodes(j) && (is_hopeless ? !j->serial : j->wish.request.stays);
+}
+
 int turn_claim_at(const struct turn_job *j, const struct turn_spot *x)
 {
     bool has_all = x->part.gets == x->is.running;
@@ -85,6 +104,7 @@ static void add_report(struct turn_shape *sum, const struct turn_spot *x)
 
     sum->nodes += x->is.running;
     sum->running += r->running;
+    sum->numbers |= r->numbers;
     sum->saved += (unsigned)vi_lesser(r->saved, r->running);
     sum->save_s = (uint32_t)vi_greater(sum->save_s, r->save_s);
     sum->restore_s = (uint32_t)vi_greater(sum->restore_s, r->restore_s);
@@ -100,23 +120,38 @@ static void add_report(struct turn_shape *sum, const struct turn_spot *x)
     sum->may_be_parked &= !r->running || x->host->is.parks;
 }
 
-static void add_stopped(const struct turns *s, struct turn_job *j)
+/* Returns how many nodes ran before the wish's own have begun to come. */
+static unsigned count_former_nodes(const struct turn_job *j)
+{
+    const struct turn_spot *x;
+    unsigned had = 0;
+
+    EACH_SPOT (j, x)
+        had += x->part.had;
+    return j->is_planned ? had : j->shape.running;
+}
+
+/* Makes the shape that of the whole job: the nodes that run, and those to be made or started. */
+static void add_wished_nodes(const struct turns *s, struct turn_job *j)
 {
     const struct turn_request *r = &j->wish.request;
     const struct policy_pace pace = policy_pace(s->cfg.policy, &(struct vi_id){0}, NULL);
+    const double copy_s = fmin(ceil(policy_pace_seconds(&pace, 0, r->disk_kb)), UINT32_MAX);
     struct turn_shape *sum = &j->shape;
+    bool are_counted = j->wish.is_taken || sum->saved || j->saving.is_ordered;
 
     sum->node_vcpus = (unsigned)vi_greater(sum->node_vcpus, r->vcpus);
     sum->node_kb = vi_greater(sum->node_kb, r->kb);
-    sum->copied_kb = r->disk_kb;
-    sum->copy_s = (uint32_t)fmin(ceil(policy_pace_seconds(&pace, 0, r->disk_kb)), UINT32_MAX);
+    sum->copied_kb = vi_greater(sum->copied_kb, r->disk_kb);
+    sum->copy_s = (uint32_t)fmax(sum->copy_s, copy_s);
+    sum->is_pinned = sum->running && !r->stays && (sum->is_active || !sum->is_movable);
     sum->is_movable = false; /* a job has one plan at a time */
-    if (sum->running && !j->is_planned)
+    if (sum->running && !j->is_planned && (are_counted || (j->overlap && sum->is_active)))
         return;
 
-    sum->nodes = r->nodes;
-    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
-        sum->nodes += x->part.had;
+    sum->nodes = count_former_nodes(j) + r->nodes;
+    if (j->serial && !j->is_planned && r->numbers) /* other jobs may still have some */
+        sum->nodes = (unsigned)__builtin_popcountll(r->numbers);
     sum->vcpus = sum->nodes * sum->node_vcpus;
 }
 
@@ -137,16 +172,25 @@ static void sum_up(const struct turns *s, struct turn_job *j)
             add_report(sum, x);
     sum->is_movable &= sum->nodes <= TURN_NODES;
 
-    bool is_coming = r->kind == TURN_WISH_MAKE || r->kind == TURN_WISH_MOVE;
-    if (is_coming && (j->is_planned || !sum->running)) {
+    bool is_new = r->kind == TURN_WISH_MAKE && !count_former_nodes(j);
+    if (is_new || (r->kind == TURN_WISH_MOVE && (j->is_planned || !sum->running))) {
         sum->nodes = r->nodes;
         sum->node_vcpus = r->vcpus;
         sum->node_kb = r->kb;
         sum->vcpus = r->nodes * r->vcpus;
         sum->least_hosts = (unsigned)vi_lesser(r->apart, r->nodes);
+    } else if (brings_nodes(j)) {
+        add_wished_nodes(s, j);
     }
-    if (turn_job_starts_nodes(j))
-        add_stopped(s, j);
+}
+
+/* The set stays while nobody can tell of some of its nodes. */
+static void collect_numbers(struct turn_job *j)
+{
+    bool is_incomplete = j->is_planned || j->lost_nodes || j->has_lost_asker;
+
+    j->numbers = (is_incomplete ? j->numbers : 0) | j->shape.numbers | j->abroad.numbers |
+                 (turn_job_is_wished(j) ? j->wish.request.numbers : 0);
 }
 
 /* A node that migrates may be reported by two hosts, or by none. */
@@ -255,36 +299,39 @@ static void await_confirmation(struct turn_book *b, vi_time now, struct turn_job
 }
 
 struct progress {
-    unsigned planned; /* nodes */
-    unsigned to_send, to_arrive;
-    bool is_rearranged; /* some were to leave their hosts */
+    unsigned planned, to_arrive; /* nodes */
+    unsigned leaving;            /* that were to leave their hosts */
+    bool is_migrating;           /* not all of those have arrived */
 };
 
 static struct progress progress_of(const struct turn_job *j)
 {
     struct progress p = {0};
+    unsigned had = 0, running = 0;
+    bool has_surplus = false;
 
     for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++) {
         p.planned += x->part.gets;
-        p.to_send += (unsigned)vi_excess(x->is.running, x->part.gets);
         p.to_arrive += (unsigned)vi_excess(x->part.gets, x->is.running);
-        p.is_rearranged |= x->part.had > x->part.gets;
+        p.leaving += (unsigned)vi_excess(x->part.had, x->part.gets);
+        has_surplus |= x->is.running > x->part.gets;
+        had += x->part.had;
+        running += x->is.running;
     }
+    p.is_migrating =
+        p.leaving && (has_surplus || (j->plans_start ? running < had : p.to_arrive > 0));
     return p;
 }
 
 bool turn_plan_is_ready(const struct turn_job *j)
 {
-    struct progress p = progress_of(j);
-
-    return j->is_confirmed && !j->awaits_memory_until &&
-           !(p.is_rearranged && p.to_send + p.to_arrive);
+    return j->is_confirmed && !j->awaits_memory_until && !progress_of(j).is_migrating;
 }
 
 static void follow_plan(struct turns *s, vi_time now, struct turn_job *j)
 {
     struct progress p = progress_of(j);
-    bool is_migrating = p.is_rearranged && p.to_send + p.to_arrive;
+    const bool is_migrating = p.is_migrating;
 
     if (p.to_arrive != j->to_arrive)
         j->progress_at = now;
@@ -292,7 +339,9 @@ static void follow_plan(struct turns *s, vi_time now, struct turn_job *j)
 
     bool has_stalled =
         is_migrating && now - j->progress_at > STALLED + 10 * VI_SEC * j->shape.copy_s;
-    bool is_complete = !is_migrating && j->shape.running >= p.planned;
+    /* Idle nodes are there from the beginning, but only their start lets the turn begin. */
+    bool is_complete =
+        !is_migrating && j->shape.running >= p.planned && (j->shape.is_active || !j->plans_start);
     bool is_wanted =
         (turn_job_is_wished(j) && !j->is_plan_older) || (is_migrating && j->shape.is_active);
     vi_time lingers_until = j->wished_at + PLAN_LINGERS;
@@ -300,7 +349,7 @@ static void follow_plan(struct turns *s, vi_time now, struct turn_job *j)
     if (j->awaits_memory_until && now >= j->awaits_memory_until) {
         turn_plan_end(j);
     } else if (j->has_failed || has_stalled || is_complete) {
-        if (p.is_rearranged || j->wish.request.kind == TURN_WISH_MOVE)
+        if (p.leaving || j->wish.request.kind == TURN_WISH_MOVE)
             turn_job_rest(s, now, j, !is_complete);
         turn_plan_end(j);
     } else if (!is_wanted && now >= lingers_until) {
@@ -324,6 +373,7 @@ static void count_time(struct turn_job *j, double passed_s)
     } else if (j->shape.is_active || j->has_lost_asker ||
                (turn_job_is_wished(j) && !j->is_planned)) {
         j->waited_s += passed_s;
+        j->parked_s += j->shape.is_active && j->used_s > 0 ? passed_s : 0;
         j->wasted_s += j->is_wasted ? passed_s : 0;
         /* A visitor that leaves an offer unused doesn't wait for this domain. */
         j->seen.waited_s += j->shape.is_active || j->answer.is == ANSWER_WAITS ? passed_s : 0;
@@ -340,8 +390,8 @@ static void follow_asker(const struct turns *s, vi_time now, struct turn_job *j)
 {
     if (turn_job_is_wished(j) && !turn_line_is_up(s, now, &j->wish_line)) {
         j->has_lost_asker = vi_id_is_zero(&j->asker) && !j->wish.is_taken;
-        j->asked_nodes = j->wish.request.nodes;
-        j->asked_vcpus = j->wish.request.nodes * j->wish.request.vcpus;
+        j->asked_nodes = j->shape.nodes;
+        j->asked_vcpus = j->shape.vcpus;
         j->wish = (struct turn_wish){0};
         j->wished_at = now;
         turn_away_end(s, now, j, false);
@@ -356,7 +406,7 @@ static void follow_asker(const struct turns *s, vi_time now, struct turn_job *j)
 }
 
 /* A turn outlasts a pause of the job, but not a stop of its nodes or a new estimate. */
-static void end_turn_if_over(vi_time now, struct turn_job *j)
+static void end_turn_if_over(struct turns *s, vi_time now, struct turn_job *j)
 {
     if (j->shape.is_active || !j->active_at) {
         j->active_at = now;
@@ -373,7 +423,8 @@ static void end_turn_if_over(vi_time now, struct turn_job *j)
     if (pauses || turn_job_is_wished(j) || j->has_lost_asker)
         return;
 
-    j->used_s = j->waited_s = j->seen.used_s = j->seen.waited_s = 0;
+    turn_tell_end(s, j);
+    j->used_s = j->waited_s = j->parked_s = j->seen.used_s = j->seen.waited_s = 0;
     j->charged_cpu_s = j->wasted_s = 0;
 }
 
@@ -386,6 +437,7 @@ void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double pa
     forget_silent_hosts(s, now, j);
     sum_up(s, j);
     count_nodes(s, now, j);
+    collect_numbers(j);
     turn_saving_update(s, now, j);
 
     if (!turns_knows_all(s, now)) {
@@ -394,7 +446,8 @@ void turn_job_update(struct turns *s, vi_time now, struct turn_job *j, double pa
     }
     if (j->is_planned)
         follow_plan(s, now, j);
-    end_turn_if_over(now, j);
+    turn_watch_end(s, j);
+    end_turn_if_over(s, now, j);
 }
 
 /* ---- what it says ---- */
@@ -432,6 +485,7 @@ static struct turn_order order_for(const struct turn_job *j, const struct turn_s
     order.saves = j->saving.is_ordered;
     order.part = x->part;
     order.all_nodes = j->nodes_known;
+    order.numbers = j->numbers;
     if (j->is_parked)
         order.parked_for = j->parked_for;
     if (to) {
@@ -441,11 +495,18 @@ static struct turn_order order_for(const struct turn_job *j, const struct turn_s
     return order;
 }
 
+/* Returns the use of the job's owner that a member keeps for the next representative. */
+static uint32_t account_to_keep(const struct turn_job *j)
+{
+    return (uint32_t)fmin(fmax(j->account_cpu_s, j->recalled_cpu_s), UINT32_MAX);
+}
+
 /* Returns the times that the job's hosts keep for the next representative, which ranks by them. */
 static struct turn_times times_to_keep(const struct turn_job *j)
 {
     struct turn_times t = turn_times_of(j);
 
+    t.account_cpu_s = account_to_keep(j);
     if (!j->is.at_home) {
         t.used_s = (uint32_t)fmin(round(j->seen.used_s), UINT32_MAX);
         t.waited_s = (uint32_t)fmin(round(j->seen.waited_s), UINT32_MAX);
@@ -459,7 +520,7 @@ static vi_time give_orders(struct turns *s, vi_time now, struct turn_job *j)
 
     for (unsigned i = j->n_spots; i-- > 0;) {
         struct turn_spot *x = &j->spot[i];
-        struct turn_msg m = {TURN_MSG_ORDER, j->env, .times = times_to_keep(j),
+        struct turn_msg m = {TURN_MSG_ORDER, j->env, .times = times_to_keep(j), .serial = j->serial,
                              .order = order_for(j, x)};
         bool is_empty = !x->is.running && !x->part.is_planned && !x->is.is_head_here &&
                         vi_id_is_zero(&x->vacates_to);
@@ -471,20 +532,35 @@ static vi_time give_orders(struct turns *s, vi_time now, struct turn_job *j)
     return due;
 }
 
+/* Lists the hosts of the nodes that are to be made or started. Running nodes that change their
+ * hosts take the first free slots, as in destination_of(). */
+static void list_free_slots(const struct turn_job *j, struct turn_place *out)
+{
+    unsigned taken = progress_of(j).leaving;
+    const struct turn_spot *x;
+
+    EACH_SPOT (j, x)
+        for (unsigned k = x->part.had; k < x->part.gets; k++)
+            if (taken)
+                taken--;
+            else
+                turn_place_add(out, &x->host->id);
+}
+
 static vi_time answer_wish(struct turns *s, vi_time now, struct turn_job *j)
 {
-    struct turn_msg m = {TURN_MSG_ANSWER, j->env, .times = turn_times_of(j), .answer = j->answer};
+    struct turn_msg m = {TURN_MSG_ANSWER, j->env, .times = turn_times_of(j), .serial = j->serial,
+                         .answer = j->answer};
     const struct vi_id asker = j->wish_line.peer;
     if (!turn_job_is_wished(j) && !j->wish_line.owes_answer)
         return VI_NEVER;
 
     m.answer.attempt = j->wish.request.attempt;
+    m.times.account_cpu_s = vi_id_is_zero(&j->asker) ? account_to_keep(j) : 0;
     if (j->answer.is == ANSWER_PLACED && j->away && j->away->chosen)
         m.place = j->away->place;
     else if (j->answer.is == ANSWER_PLACED)
-        for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
-            for (unsigned k = x->part.had; k < x->part.gets; k++)
-                turn_place_add(&m.place, &x->host->id);
+        list_free_slots(j, &m.place);
 
     vi_time due = turn_line_say(s, now, &j->wish_line, TURN_SERVER, &asker, &m);
     return turn_job_is_wished(j) ? due : VI_NEVER;
@@ -494,7 +570,7 @@ static vi_time answer_wish(struct turns *s, vi_time now, struct turn_job *j)
 static void tell_home(struct turns *s, vi_time now, struct turn_job *j)
 {
     const struct envmove_hooks *h = &s->cfg.hooks.domains;
-    struct turn_msg m = {TURN_MSG_ROW, j->env, .times = turn_times_of(j)};
+    struct turn_msg m = {TURN_MSG_ROW, j->env, .times = turn_times_of(j), .serial = j->serial};
     struct vi_id home_rep;
 
     if (j->shape.is_active || j->saving.is_ordered)

@@ -70,7 +70,8 @@ int64_t turn_kb_of(const struct turn_job *j, unsigned nodes)
 struct place_allocation turn_allocation_on(const struct turn_host *h, int cpus, int64_t kb)
 {
     return (struct place_allocation){&h->summary, cpus > 0 ? (unsigned)cpus : 0,
-                                     kb > 0 ? (uint64_t)kb : 0, TURN_NODES, .present = h->own};
+                                     kb > 0 ? (uint64_t)kb : 0, TURN_NODES,
+                                     .present = h->own - h->running};
 }
 
 /* Returns the filter's reason against further nodes of a running job on a host. Any of its nodes
@@ -101,18 +102,33 @@ static unsigned permitted_of_running(const struct turn_job *j, const struct turn
     return (unsigned)vi_lesser(h->own + h->summary.load.disk_free_kb / disk_kb, TURN_NODES);
 }
 
+/* The wish describes only the nodes that are to come beside those that run. */
+static unsigned permitted_of_growing(const struct turn_job *j, const struct turn_host *h,
+                                     const struct place_allocation *ample)
+{
+    const struct turn_request *r = &j->wish.request;
+    unsigned further = r->needs.n_groups ? place_slots(&r->needs, ample) : r->nodes;
+
+    return j->shape.is_pinned || further < r->nodes ? h->running + further
+                                                    : permitted_of_running(j, h);
+}
+
 void turn_match_hosts(struct turn_book *b, const struct turn_job *j)
 {
     const struct place_request *needs = needs_of_wish(j);
-    bool are_stopped = turn_job_starts_nodes(j) && !j->saving.is_ordered;
+    bool are_stopped = turn_job_starts_nodes(j) && !j->saving.is_ordered && !j->shape.saved;
     const struct turn_spot *x;
     struct turn_host *h;
 
     EACH_BOOKED_HOST(b, h)
-    h->own = are_stopped ? turn_place_nodes_on(&j->wish.request.at, &h->id) : 0;
-    if (j->shape.running)
-        EACH_SPOT (j, x)
-            x->host->own = x->is.running;
+    {
+        h->own = are_stopped ? turn_place_nodes_on(&j->wish.request.at, &h->id) : 0;
+        h->running = 0;
+    }
+    EACH_SPOT (j, x) {
+        x->host->own += x->is.running;
+        x->host->running = x->is.running;
+    }
 
     EACH_BOOKED_HOST(b, h)
     {
@@ -120,6 +136,8 @@ void turn_match_hosts(struct turn_book *b, const struct turn_job *j)
 
         if (needs)
             h->permitted = place_slots(needs, &ample);
+        else if (j->shape.running && j->shape.nodes > j->shape.running)
+            h->permitted = permitted_of_growing(j, h, &ample);
         else
             h->permitted = j->shape.running ? permitted_of_running(j, h) : TURN_NODES;
     }

@@ -15,6 +15,16 @@
 
 #define TURN_RUN_TIME_MAX (365 * 24 * 3600) /* seconds */
 
+/* A job is known by its environment and a serial number, which its start has chosen. The nodes
+ * that no start has made a job of their own have the serial 0, and the environment's id. */
+struct vi_id turn_job_id(const struct vi_id *env, uint32_t serial);
+
+/* A set of nodes has a bit for each number from 1 to TURN_NODES. Other numbers have none. */
+static inline uint64_t turn_node_bit(unsigned number)
+{
+    return number >= 1 && number <= TURN_NODES ? UINT64_C(1) << (number - 1) : 0;
+}
+
 /* How many nodes each host has or gets. */
 struct turn_place {
     unsigned n;
@@ -35,7 +45,7 @@ struct turn_request {
     uint64_t attempt;
     bool was_refused; /* by the domain that the last attempt has got */
     uint32_t waited_s;
-    /* Of the nodes that are to come. */
+    /* Of the nodes that are to come. A start of nodes that all run idle has none. */
     unsigned nodes, vcpus;
     uint64_t kb;
     unsigned apart;      /* of those nodes, that a `spread` rule keeps on different hosts */
@@ -45,6 +55,10 @@ struct turn_request {
     bool stays;
     uint64_t disk_kb;
     struct place_request needs; /* of the same nodes in detail; without groups: not known */
+
+    uint32_t serial;
+    uint32_t run_time_s; /* of a job with a serial */
+    uint64_t numbers;    /* the set of the order's nodes, with those that run */
 };
 
 /* Why a job doesn't run, or never will. The numbers are sent. */
@@ -69,6 +83,11 @@ enum turn_why {
     TURN_WHY_REFUSED, /* by another domain, which had offered it a place */
     TURN_WHY_IDLE,    /* its nodes were saved while they were idle */
     TURN_WHY_ASKER,   /* the host on which it was ordered is silent */
+    TURN_WHY_OVERLAP, /* another job has some of its nodes */
+    TURN_WHY_JOINS,   /* another job has all of its nodes, and doesn't run */
+    /* These two tell the asker what to do next. */
+    TURN_WHY_JOINED,    /* that job runs, so the start is a part of it */
+    TURN_WHY_UNCLAIMED, /* its idle nodes still belong to jobs that have ended */
     TURN_WHYS
 };
 

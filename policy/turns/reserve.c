@@ -102,9 +102,7 @@ static unsigned list_holds(struct turn_book *b, unsigned position, bool may_save
 /* Returns whether the nodes can only run on the hosts that have them. */
 static bool is_bound(const struct turn_job *j)
 {
-    bool stays = j->wish.request.stays || (j->never && !turn_away_why(j));
-
-    return j->saving.is_ordered || (turn_job_starts_nodes(j) && stays);
+    return j->saving.is_ordered || turn_job_stays(j);
 }
 
 /* Returns the hold that the job's `nodes` on a host would be. */
@@ -146,6 +144,7 @@ double turn_forecast_s(struct turn_book *b, unsigned position, bool may_save)
     turn_match_hosts(b, j);
     EACH_BOOKED_HOST(b, h)
     {
+        h->later_kb += j->saving.is_ordered ? 0 : turn_kb_of(j, h->running);
         h->picks = h->own;
         own += h->own;
         slots += slots_later(j, h);

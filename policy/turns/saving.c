@@ -62,15 +62,20 @@ static bool may_miss_heads(const struct turns *s, vi_time now)
     return false;
 }
 
-static enum turn_unsaved obstacle_of_hosts(struct turn_job *j)
+static enum turn_unsaved obstacle_of_hosts(const struct turn_book *b, struct turn_job *j)
 {
+    const struct turn_job *with_head = turn_job_find(b, &j->env);
     enum turn_unsaved obstacle = TURN_UNSAVED_NONE;
     bool has_head = false, is_head_reported = false;
     const struct turn_spot *x;
 
+    if (with_head)
+        EACH_SPOT (with_head, x) {
+            is_head_reported |= x->is.is_head_here;
+            obstacle = x->is.obstacle == TURN_UNSAVED_HEAD ? TURN_UNSAVED_HEAD : obstacle;
+        }
     EACH_SPOT (j, x) {
-        has_head |= x->is.has_head;
-        is_head_reported |= x->is.is_head_here;
+        has_head |= x->is.has_head || is_head_reported;
         if (x->is.running && !x->host->is.knows_saving)
             obstacle = TURN_UNSAVED_RELEASE;
         else if (x->is.running && !x->host->is.parks)
@@ -108,7 +113,7 @@ void turn_saving_update(const struct turns *s, vi_time now, struct turn_job *j)
 {
     struct turn_saving *v = &j->saving;
 
-    v->obstacle = obstacle_of_hosts(j);
+    v->obstacle = obstacle_of_hosts(s->book, j);
     v->is_ordered &= j->shape.running > 0;
     j->shape.is_active |= j->shape.saved && turn_job_starts_nodes(j);
     if (turn_is_saved(j)) {

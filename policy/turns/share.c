@@ -50,15 +50,17 @@ struct turn_room turn_room_of(const struct policy_load *l, double claimed_pct, d
 
 /* ---- counting ---- */
 
-static struct turn_share *share_of(const struct turns *s, const struct vi_id *env)
+static struct turn_share *share_of(const struct turns *s, const struct vi_id *env, uint32_t serial)
 {
+    const struct vi_id id = turn_job_id(env, serial);
+
     for (struct turn_share *x = s->share; x < s->share + s->n_shares; x++)
-        if (vi_id_equal(&x->env, env))
+        if (vi_id_equal(&x->id, &id))
             return x;
     return NULL;
 }
 
-static struct turn_share *add_share(struct turns *s, const struct vi_id *env)
+static struct turn_share *add_share(struct turns *s, const struct vi_id *env, uint32_t serial)
 {
     struct turn_share *all =
         s->n_shares < SHARES_MAX ? turn_grown(s->share, s->n_shares, sizeof *all) : NULL;
@@ -66,7 +68,8 @@ static struct turn_share *add_share(struct turns *s, const struct vi_id *env)
         return NULL;
 
     s->share = all;
-    all[s->n_shares] = (struct turn_share){.env = *env, .is.is_movable = true};
+    all[s->n_shares] =
+        (struct turn_share){turn_job_id(env, serial), *env, serial, .is.is_movable = true};
     return &all[s->n_shares++];
 }
 
@@ -84,14 +87,14 @@ static void begin_count(struct turn_share *x)
                                  .part = x->order.part,
                                  .all_nodes = x->order.all_nodes};
     x->demand_pct = 0;
-    x->has_new_node = x->has_migrating_node = false;
+    x->has_new_node = x->has_new_turn = x->has_migrating_node = false;
     x->held = 0;
 }
 
 static void count_head(struct turn_share *x, const struct turn_guest *g)
 {
     x->is.has_head = x->is.is_head_here = true;
-    x->is.obstacle = x->is.obstacle ? x->is.obstacle : g->obstacle;
+    x->is.obstacle = g->obstacle ? g->obstacle : x->is.obstacle; /* it counts for all its jobs */
 }
 
 /* Returns the memory that the host gains if the node stops. What the node would give up while it
@@ -124,6 +127,8 @@ static void count_node(const struct turns *s, struct turn_share *x, const struct
     struct turn_report *r = &x->is;
 
     r->running++;
+    r->numbers |= turn_node_bit(g->number);
+    r->run_time_s = (uint32_t)vi_greater(r->run_time_s, g->run_time_s);
     r->vcpus += g->vcpus;
     r->node_vcpus = (unsigned)vi_greater(r->node_vcpus, g->vcpus);
     r->node_kb = vi_greater(r->node_kb, g->kb);
@@ -134,6 +139,7 @@ static void count_node(const struct turns *s, struct turn_share *x, const struct
 
     x->demand_pct += demand_pct;
     x->has_new_node |= g->is_new;
+    x->has_new_turn |= g->has_new_turn;
     x->has_migrating_node |= g->is_migrating;
     count_saving(x, g);
 }
@@ -148,9 +154,9 @@ static bool count_guests(struct turns *s, vi_time now, const struct turn_guest *
 
     for (const struct turn_guest *g = guests; g < guests + n; g++) {
         struct policy_claim claim = policy_claim(s->cfg.policy, now, &g->uuid);
-        struct turn_share *x = g->is_of_job ? share_of(s, &g->env) : NULL;
+        struct turn_share *x = g->is_of_job ? share_of(s, &g->env, g->serial) : NULL;
 
-        x = x || !g->is_of_job ? x : add_share(s, &g->env);
+        x = x || !g->is_of_job ? x : add_share(s, &g->env, g->serial);
         has_jobs |= g->is_of_job;
         lacks_parking |= is_node(g) && g->cannot_park;
         if (!is_node(g)) {
@@ -207,7 +213,7 @@ static void judge_activity(const struct turns *s, vi_time now, struct turn_share
     if (x->order.parks || wants_restore || is_expected || (is_busy && is_active) ||
         busy_for >= BUSY_AFTER * s->cfg.period)
         stay_active_for(s, now, x, IDLE_AFTER);
-    if (has_grown && x->has_new_node)
+    if ((has_grown && x->has_new_node) || x->has_new_turn)
         stay_active_for(s, now, x, STARTING_FOR);
     if (!s->has_looked)
         stay_active_for(s, now, x, UNKNOWN_FOR);
@@ -224,6 +230,7 @@ static void take_order(struct turns *s, struct turn_share *x, const struct turn_
     if (fx) {
         fx->env = x->env;
         fx->peer = order->parked_for;
+        fx->job = (struct turn_summary){x->serial, .numbers = order->numbers | x->is.numbers};
         fx->on = order->parks;
     }
     if (order->parks != x->order.parks)
@@ -256,7 +263,7 @@ static void order_cap(struct turns *s, const struct turn_guest *g, bool on)
 static void set_caps(struct turns *s, vi_time now, const struct turn_guest *guests, unsigned n)
 {
     for (const struct turn_guest *g = guests; g < guests + n; g++) {
-        struct turn_share *x = is_node(g) ? share_of(s, &g->env) : NULL;
+        struct turn_share *x = is_node(g) ? share_of(s, &g->env, g->serial) : NULL;
         bool is_to_park = x && x->order.parks;
         if (g->is_parked == is_to_park || g->is_held || g->is_saved)
             continue;
@@ -287,7 +294,7 @@ static void save_or_restore(struct turns *s, vi_time now, const struct turn_gues
                             unsigned n)
 {
     for (const struct turn_guest *g = guests; g < guests + n; g++) {
-        const struct turn_share *x = is_node(g) ? share_of(s, &g->env) : NULL;
+        const struct turn_share *x = is_node(g) ? share_of(s, &g->env, g->serial) : NULL;
         bool is_ordered = x && turn_line_is_up(s, now, &x->line);
 
         if (g->is_held && (!is_node(g) || (is_ordered && !x->order.saves)))
@@ -321,7 +328,7 @@ static void send_node(struct turns *s, struct turn_share *x, const struct turn_g
         return;
 
     for (const struct turn_guest *g = guests; g < guests + n; g++)
-        if (is_node(g) && vi_id_equal(&g->env, &x->env) && g->is_movable)
+        if (is_node(g) && vi_id_equal(&g->env, &x->env) && g->serial == x->serial && g->is_movable)
             last = g;
 
     struct turns_effect *fx = last ? turn_push(s, TURNS_FX_MIGRATE) : NULL;
@@ -405,7 +412,8 @@ static void report(struct turns *s, vi_time now)
 
     for (unsigned i = s->n_shares; i-- > 0;) {
         struct turn_share *x = &s->share[i];
-        struct turn_msg m = {TURN_MSG_REPORT, x->env, .times = x->times, .report = x->is};
+        struct turn_msg m = {TURN_MSG_REPORT, x->env, .times = x->times, .serial = x->serial,
+                             .report = x->is};
         vi_time due = turn_line_say(s, now, &x->line, TURN_CLIENT, &s->rep, &m);
 
         if (is_over(s, now, x))
@@ -454,9 +462,9 @@ void turn_shares_ordered(struct turns *s, vi_time now, const struct turn_msg *m)
         return;
     }
 
-    struct turn_share *x = share_of(s, &m->env);
+    struct turn_share *x = share_of(s, &m->env, m->serial);
     if (!x && (m->wants_answer || m->order.part.is_planned))
-        x = add_share(s, &m->env);
+        x = add_share(s, &m->env, m->serial);
     if (!x || turn_line_hear(&x->line, now, &s->rep, m) == TURN_OUTDATED)
         return;
 
@@ -469,9 +477,9 @@ void turn_shares_ordered(struct turns *s, vi_time now, const struct turn_msg *m)
     x->times = m->times;
 }
 
-void turn_shares_stayed(struct turns *s, const struct vi_id *env)
+void turn_shares_stayed(struct turns *s, const struct vi_id *env, uint32_t serial)
 {
-    struct turn_share *x = share_of(s, env);
+    struct turn_share *x = share_of(s, env, serial);
     if (!x || !x->sent_at)
         return;
 
@@ -484,7 +492,8 @@ bool turns_next_progress(const struct turns *s, unsigned *pos, struct turn_progr
     while (*pos < s->n_shares) {
         const struct turn_share *x = &s->share[(*pos)++];
 
-        *out = (struct turn_progress){x->env, x->times.used_s, x->times.waited_s};
+        *out = (struct turn_progress){x->env, x->times.used_s, x->times.waited_s, x->times.parked_s,
+                                      x->serial};
         if (x->is.running)
             return true;
     }
@@ -494,21 +503,25 @@ bool turns_next_progress(const struct turns *s, unsigned *pos, struct turn_progr
 void turns_recall(struct turns *s, const struct turn_progress *p)
 {
     VI_ASSERT(!s->has_looked);
-    struct turn_share *x = share_of(s, &p->env) ? NULL : add_share(s, &p->env);
+    struct turn_share *x =
+        share_of(s, &p->env, p->serial) ? NULL : add_share(s, &p->env, p->serial);
 
     if (x)
-        x->times = (struct turn_times){p->used_s, .waited_s = p->waited_s};
+        x->times = (struct turn_times){p->used_s, p->waited_s, .parked_s = p->parked_s};
 }
 
-struct turn_here turns_here(const struct turns *s, const struct vi_id *env)
+struct turn_here turns_here(const struct turns *s, const struct vi_id *job)
 {
-    const struct turn_share *x = share_of(s, env);
-    if (!x)
-        return (struct turn_here){0};
+    const struct turn_share *x = share_of(s, job, 0);
+    struct turn_here here = {0};
 
-    return (struct turn_here){.has_turn = x->order.has_turn,
-                              .is_parked = x->order.parks,
-                              .awaits_nodes = x->order.part.gets > x->is.running,
-                              .parked_for = x->order.parked_for,
-                              .until_s = x->times.until_s};
+    if (x)
+        here = (struct turn_here){.has_turn = x->order.has_turn,
+                                  .is_parked = x->order.parks,
+                                  .parked_for = x->order.parked_for,
+                                  .until_s = x->times.until_s,
+                                  .numbers = x->order.numbers | x->is.numbers};
+    for (x = s->share; x < s->share + s->n_shares; x++)
+        here.awaits_nodes |= vi_id_equal(&x->env, job) && x->order.part.gets > x->is.running;
+    return here;
 }

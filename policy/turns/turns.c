@@ -179,7 +179,7 @@ void turns_step(struct turns *s, vi_time now, const struct turns_event *ev)
     case TURNS_EV_TICK: break;
     case TURNS_EV_MESSAGE: take_message(s, now, &ev->peer, ev->data, ev->len); break;
     case TURNS_EV_GUESTS: s->look_at = now; break;
-    case TURNS_EV_STAYED: turn_shares_stayed(s, &ev->env); break;
+    case TURNS_EV_STAYED: turn_shares_stayed(s, &ev->env, ev->serial); break;
     case TURNS_EV_WISH: turn_wish_made(s, now, &ev->env, ev->request); break;
     }
 

@@ -1,5 +1,6 @@
-/* Lets parallel jobs take turns on whole CPUs, as a pure core. A job is an environment with a
- * `run-time`. Every host has this core, which plays up to three parts:
+/* Lets parallel jobs take turns on whole CPUs, as a pure core. A job is the nodes of one
+ * start, in an environment with a `run-time`. Every host has this core, which plays up to three
+ * parts:
  *
  *   share   A host with nodes of a job reports them to the domain's representative. It parks,
  *           resumes and migrates them as that orders, for as long as the orders are repeated.
@@ -70,6 +71,12 @@ struct turn_guest {
     enum turn_unsaved obstacle; /* of a head: TURN_UNSAVED_HEAD unless Violin has prepared it */
     bool has_head;              /* the node is known to be in a cluster with a head */
     uint32_t save_s, restore_s; /* at this host's rates */
+
+    /* Of a node. */
+    unsigned number;     /* 0: Violin hasn't made it */
+    uint32_t serial;     /* of its job */
+    uint32_t run_time_s; /* that its start has given it; 0: none has */
+    bool has_new_turn;   /* a start has just told it that its turn has come */
 };
 
 struct turns_hooks {
@@ -109,8 +116,8 @@ enum turns_event_kind {
     TURNS_EV_TICK,
     TURNS_EV_MESSAGE, /* peer, data */
     TURNS_EV_GUESTS,  /* the guests have changed, or the policy has measured them */
-    TURNS_EV_STAYED,  /* the migration of a node of `env` has failed */
-    /* `request` asks for a turn of `env`. It lapses unless it is repeated within a period. Its kind
+    TURNS_EV_STAYED,  /* the migration of a node of `env` and `serial` has failed */
+    /* `request` asks for a turn in `env`. It lapses unless it is repeated within a period. Its kind
      * NONE ends it at once. */
     TURNS_EV_WISH
 };
@@ -121,6 +128,7 @@ struct turns_event {
     const uint8_t *data;
     size_t len;
     const struct turn_request *request;
+    uint32_t serial;
 };
 
 enum turns_effect_kind {
@@ -129,13 +137,23 @@ enum turns_effect_kind {
     TURNS_FX_MIGRATE, /* `guest` of `env` to `peer` */
     TURNS_FX_LEAVE,   /* begin the move of `env` to the domain `peer` */
     TURNS_FX_SAVE,    /* save `guest` (on), or restore it; only the latter is repeated */
-    TURNS_FX_NOTE     /* for people: `env` is parked here for the job `peer` (on), or runs again */
+    /* For people: `job` is parked here for a job of the environment `peer` (on), or runs again. */
+    TURNS_FX_NOTE,
+    TURNS_FX_ENDED /* for people: `job` is over; `data` has the ids of its first hosts */
+};
+
+/* What an effect says of a job of `env`. Only TURNS_FX_ENDED has the times. */
+struct turn_summary {
+    uint32_t serial;
+    uint64_t numbers;
+    uint32_t used_s, waited_s, parked_s; /* `waited_s` includes `parked_s` */
 };
 
 struct turns_effect {
     enum turns_effect_kind kind;
     struct vi_id peer, env, guest;
     bool on;
+    struct turn_summary job;
     size_t len;
     uint8_t data[TURN_MESSAGE_MAX];
 };
@@ -152,19 +170,21 @@ vi_time turns_deadline(const struct turns *s);
 
 /* ---- queries ---- */
 
-/* The answer to this host's wish. */
-void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *env,
+/* The answer to this host's wish. `job` is a turn_job_id(), as in turns_here(). */
+void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *job,
                    struct turn_verdict *out);
 
 /* Of a job's nodes on this host. */
 struct turn_here {
     bool has_turn; /* it runs or is parked, so the representative decides where it goes */
     bool is_parked;
-    bool awaits_nodes;       /* CPUs are kept here for nodes that are to come */
-    struct vi_id parked_for; /* a job; zero: not known */
+    /* Asked with an environment's id: CPUs are kept here for nodes of any of its jobs. */
+    bool awaits_nodes;
+    struct vi_id parked_for; /* an environment; zero: not known */
     uint32_t until_s;        /* that it is expected to stay parked */
+    uint64_t numbers;        /* of its nodes on all hosts */
 };
-struct turn_here turns_here(const struct turns *s, const struct vi_id *env);
+struct turn_here turns_here(const struct turns *s, const struct vi_id *job);
 
 /* Returns whether this host is to send ordinary guests away, whose `is_movable` then counts. */
 bool turns_vacates(const struct turns *s);
@@ -172,7 +192,8 @@ bool turns_vacates(const struct turns *s);
 /* What a host should store of a job that has nodes there. */
 struct turn_progress {
     struct vi_id env;
-    uint32_t used_s, waited_s;
+    uint32_t used_s, waited_s, parked_s;
+    uint32_t serial;
 };
 /* Lists that for the jobs, from *pos = 0 on. */
 bool turns_next_progress(const struct turns *s, unsigned *pos, struct turn_progress *out);
@@ -203,11 +224,14 @@ struct turn_row {
 
     /* Of a job that waits or is saved. */
     bool is_stuck;             /* it waits for nothing that will end */
-    struct vi_id waits_for;    /* a job that has the memory which it needs; zero: none */
+    struct vi_id waits_for;    /* the environment of a job that has its memory; zero: none */
     enum turn_unsaved unsaved; /* why that job isn't saved */
     bool waits_for_idle;       /* that job's nodes are idle */
     enum place_reason reason;  /* why `unsuited`, a host that has room, doesn't take it */
     struct vi_id unsuited;
+
+    uint32_t serial, run_time_s;
+    uint64_t numbers; /* the set of its nodes */
 };
 /* Lists the jobs in their order, from *pos = 0 on. */
 bool turns_next_row(const struct turns *s, unsigned *pos, struct turn_row *out);
@@ -218,9 +242,12 @@ unsigned turns_hosts_left_out(const struct turns *s);
 /* Lists the hosts whose scheduler can't park their nodes, from *pos = 0 on. NULL follows the last.
  */
 const struct vi_id *turns_next_host_without_parking(const struct turns *s, unsigned *pos);
-/* Lists the host of each node for which CPUs are kept in this domain, and returns their number.
- * That is 0 for another job with a turn, and -1 if the environment has no turn here. */
+/* Lists the host of each of the environment's nodes for which CPUs are kept in this domain, and
+ * returns their number. That is -1 if none of its jobs has a turn here. */
 int turns_planned(const struct turns *s, const struct vi_id *env, struct vi_id out[TURN_NODES]);
+/* Returns whether a job with a serial has some of the environment's nodes, here or abroad. Its
+ * other nodes may then be in another domain. */
+bool turns_divides(const struct turns *s, const struct vi_id *env);
 
 /* ---- for tests ---- */
 

@@ -13,7 +13,8 @@ struct turn_times turn_times_of(const struct turn_job *j)
     bool runs = j->shape.is_active && !j->is_parked;
 
     return (struct turn_times){whole_seconds(j->used_s), whole_seconds(j->waited_s),
-                               whole_seconds(runs ? turn_left_s(j) : j->until_s)};
+                               whole_seconds(runs ? turn_left_s(j) : j->until_s),
+                               .parked_s = whole_seconds(j->parked_s)};
 }
 
 static enum turn_state state_of(const struct turn_job *j)
@@ -49,7 +50,8 @@ static void add_hindrance(const struct turn_job *j, struct turn_row *out)
 bool turn_row_of(const struct turn_job *j, struct turn_row *out)
 {
     const struct turn_times t = turn_times_of(j);
-    bool is_listed = j->shape.is_active || j->wish.is_firm || j->saving.is_ordered;
+    bool joins = j->overlap == TURN_WHY_JOINS || j->overlap == TURN_WHY_JOINED;
+    bool is_listed = j->shape.is_active || (j->wish.is_firm && !joins) || j->saving.is_ordered;
     if (!is_listed && !j->has_lost_asker)
         return false;
 
@@ -61,11 +63,16 @@ bool turn_row_of(const struct turn_job *j, struct turn_row *out)
                              .used_s = t.used_s,
                              .waited_s = t.waited_s,
                              .until_s = t.until_s,
-                             .lost_nodes = j->lost_nodes};
+                             .lost_nodes = j->lost_nodes,
+                             .serial = j->serial,
+                             .run_time_s = j->terms.run_time_s,
+                             .numbers = j->numbers};
     if (!is_listed) {
-        *out = (struct turn_row){
-            j->env,         .state = TURN_WAITS,    TURN_WHY_ASKER,  .nodes = j->asked_nodes,
-            j->asked_vcpus, .waited_s = t.waited_s, .is_stuck = true};
+        out->why = TURN_WHY_ASKER;
+        out->nodes = j->asked_nodes;
+        out->vcpus = j->asked_vcpus;
+        out->until_s = 0;
+        out->is_stuck = true;
         return true;
     }
 
@@ -77,8 +84,8 @@ bool turn_row_of(const struct turn_job *j, struct turn_row *out)
         add_hindrance(j, out);
     else if (out->state == TURN_STARTS && (j->awaits_memory_until || j->shape.saved))
         out->why = j->shape.saved ? TURN_WHY_RESTORING : TURN_WHY_SAVING;
-    else if (out->state == TURN_RUNS && turn_job_starts_nodes(j) && j->answer.is == ANSWER_WAITS)
-        out->why = j->answer.why; /* of its further nodes */
+    else if (out->state == TURN_RUNS && turn_job_awaits_place(j) && j->answer.is == ANSWER_WAITS)
+        out->why = j->answer.why; /* of the nodes that are to come */
     if (out->state == TURN_MOVES || out->state == TURN_STARTS)
         out->until_s = 0;
     return true;
@@ -116,13 +123,18 @@ const struct vi_id *turns_next_host_without_parking(const struct turns *s, unsig
 
 int turns_planned(const struct turns *s, const struct vi_id *env, struct vi_id out[TURN_NODES])
 {
-    const struct turn_job *j = turn_job_find(s->book, env);
-    int n = 0;
-    if (!j || !(j->shape.is_active || j->is_planned))
-        return -1;
+    int n = -1;
 
-    for (const struct turn_spot *x = j->spot; x < j->spot + j->n_spots; x++)
-        for (unsigned k = x->is.running; k < x->part.gets && n < TURN_NODES; k++)
-            out[n++] = x->host->id;
+    for (unsigned i = 0; s->book && i < s->book->n_jobs; i++) {
+        const struct turn_job *j = s->book->order[i];
+        const struct turn_spot *x;
+        if (!vi_id_equal(&j->env, env) || !(j->shape.is_active || j->is_planned))
+            continue;
+
+        n = n < 0 ? 0 : n;
+        EACH_SPOT (j, x)
+            for (unsigned k = x->is.running; k < x->part.gets && n < TURN_NODES; k++)
+                out[n++] = x->host->id;
+    }
     return n;
 }

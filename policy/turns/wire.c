@@ -11,6 +11,9 @@
 #define SECONDS_MOST (10 * TURN_RUN_TIME_MAX)
 #define HARM_PARTS   1000000000
 #define STAMP_MOST   ((uint64_t)1 << 61)
+#define OF_A_JOB                                                                                   \
+    (IS(TURN_MSG_REPORT) | IS(TURN_MSG_ORDER) | IS(TURN_MSG_WISH) | IS(TURN_MSG_ANSWER) |          \
+     IS(TURN_MSG_ROW))
 
 #define REPEAT_LEAST (300 * VI_MSEC)
 /* A datagram is overtaken for so long at most. After that, a lower stamp is of a new boot. */
@@ -116,20 +119,30 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
             F_BOOL(turn_msg, report.has_head),
             F_BOOL(turn_msg, report.is_head_here),
             F_BOOL(turn_msg, report.is_called),
-            F_STRUCT(turn_msg, report.needs, place_request_codec)),
+            F_STRUCT(turn_msg, report.needs, place_request_codec),
+            F_ANY(turn_msg, report.numbers),
+            F_CLAMPED(turn_msg, report.run_time_s, TURN_RUN_TIME_MAX)),
         F_WHEN(turn_msg, kind, IS(TURN_MSG_ORDER),
             F_BOOL(turn_msg, order.saves),
-            F_NIL_IF_ZERO(turn_msg, order.vacates_to, F_BYTES(turn_msg, order.vacates_to))),
+            F_NIL_IF_ZERO(turn_msg, order.vacates_to, F_BYTES(turn_msg, order.vacates_to)),
+            F_ANY(turn_msg, order.numbers)),
         F_WHEN(turn_msg, kind, IS(TURN_MSG_WISH),
             F_CLAMPED(turn_msg, wish.run_time_s, TURN_RUN_TIME_MAX),
-            F_STRUCT(turn_msg, wish.request.needs, place_request_codec)),
+            F_STRUCT(turn_msg, wish.request.needs, place_request_codec),
+            F_ANY(turn_msg, wish.request.numbers)),
         F_WHEN(turn_msg, kind, IS(TURN_MSG_ANSWER),
             F_ANY(turn_msg, exact_why),
             F_UINT(turn_msg, answer.reason, INT8_MAX)),
         F_WHEN(turn_msg, kind, IS(TURN_MSG_ROW),
             F_ANY(turn_msg, exact_why),
             F_ANY(turn_msg, exact_state),
-            F_CLAMPED(turn_msg, row.lost_nodes, CPUS_MOST))),
+            F_CLAMPED(turn_msg, row.lost_nodes, CPUS_MOST),
+            F_ANY(turn_msg, row.numbers),
+            F_CLAMPED(turn_msg, row.run_time_s, TURN_RUN_TIME_MAX)),
+        F_WHEN(turn_msg, kind, OF_A_JOB,
+            F_ANY(turn_msg, serial),
+            F_CLAMPED(turn_msg, times.parked_s, SECONDS_MOST),
+            F_ANY(turn_msg, times.account_cpu_s))),
     F_LATER));
 /* clang-format on */
 
@@ -149,10 +162,23 @@ static enum turn_why stand_in_for(enum turn_why why)
     }
 }
 
+/* The same serial turns a job's id back into its environment's. */
+struct vi_id turn_job_id(const struct vi_id *env, uint32_t serial)
+{
+    struct vi_id id = *env;
+
+    for (unsigned i = 0; i < sizeof serial; i++)
+        id.b[i] ^= (uint8_t)(serial >> 8 * i);
+    return id;
+}
+
+/* The job's id takes the place of the environment's, so a reader that overlooks the serial still
+ * tells the jobs apart. */
 int turn_encode(const struct turn_msg *m, uint8_t out[TURN_MESSAGE_MAX])
 {
     struct turn_msg sent = *m;
 
+    sent.env = turn_job_id(&m->env, m->serial);
     sent.exact_why = (uint8_t)*why_in(&sent);
     *why_in(&sent) = stand_in_for(*why_in(&sent));
     sent.exact_state = (uint8_t)m->row.state;
@@ -188,8 +214,10 @@ int turn_decode(struct turn_msg *m, const uint8_t *data, size_t len)
 {
     int err = decode_as(turn_msg, m, data, len);
     const struct turn_request *r = &m->wish.request;
-    bool lacks_shape = r->kind != TURN_WISH_NONE && !(r->nodes && r->vcpus && r->kb);
+    bool has_nodes = r->nodes || (r->kind == TURN_WISH_START && m->serial && r->numbers);
+    bool lacks_shape = r->kind != TURN_WISH_NONE && !(has_nodes && r->vcpus && r->kb);
 
+    m->env = turn_job_id(&m->env, m->serial);
     take_exact_values(m);
     return !err && lacks_shape ? VI_EPROTO : err;
 }

@@ -55,6 +55,8 @@ struct turn_report {
     bool is_head_here;
     bool is_called; /* a user waits for a saved node */
     struct place_request needs;
+    uint64_t numbers;    /* the set of those nodes */
+    uint32_t run_time_s; /* the longest that their starts have given them */
 };
 
 struct turn_order {
@@ -68,6 +70,7 @@ struct turn_order {
     bool saves; /* without this, the host restores the nodes that it has saved */
     /* The host sends small ordinary guests there, which keep the job out. Zero: none. */
     struct vi_id vacates_to;
+    uint64_t numbers; /* the set of the job's nodes on all hosts */
 };
 
 /* What a place costs a job and others. */
@@ -116,6 +119,9 @@ enum turn_kind {
 /* These change all the time, so they go along with messages, and cause none. */
 struct turn_times {
     uint32_t used_s, waited_s, until_s;
+    /* Hosts and askers only keep these for the next representative. */
+    uint32_t parked_s;      /* of `waited_s` */
+    uint32_t account_cpu_s; /* the recent use of the job's owner */
 };
 
 struct turn_msg {
@@ -125,6 +131,7 @@ struct turn_msg {
     vi_time ack;   /* the stamp that it has last heard */
     bool wants_answer;
     struct turn_times times;
+    uint32_t serial; /* of the job */
 
     struct turn_room room;
     struct turn_report report;

@@ -8,15 +8,15 @@
 /* A wish that is older when this core first hears of it has outlived a restart. */
 #define FRESH_S 60
 
-static struct turn_asking *asking_of(const struct turns *s, const struct vi_id *env)
+static struct turn_asking *asking_of(const struct turns *s, struct vi_id job)
 {
     for (struct turn_asking *a = s->asking; a < s->asking + s->n_askings; a++)
-        if (vi_id_equal(&a->env, env))
+        if (vi_id_equal(&a->id, &job))
             return a;
     return NULL;
 }
 
-static struct turn_asking *add_asking(struct turns *s, const struct vi_id *env)
+static struct turn_asking *add_asking(struct turns *s, const struct vi_id *env, uint32_t serial)
 {
     struct turn_asking *all =
         s->n_askings < ASKINGS_MAX ? turn_grown(s->asking, s->n_askings, sizeof *all) : NULL;
@@ -24,17 +24,23 @@ static struct turn_asking *add_asking(struct turns *s, const struct vi_id *env)
         return NULL;
 
     s->asking = all;
+    all[s->n_askings].id = turn_job_id(env, serial);
     all[s->n_askings].env = *env;
     return &all[s->n_askings++];
 }
 
 static void say(struct turns *s, vi_time now, struct turn_asking *a)
 {
-    struct turn_msg m = {TURN_MSG_WISH, a->env, .times.waited_s = a->wish.request.waited_s,
-                         .wish = a->wish};
+    const struct turn_request *r = &a->wish.request;
+    struct turn_msg m = {
+        TURN_MSG_WISH, a->env,
+        .times = {.waited_s = r->waited_s, .account_cpu_s = a->times.account_cpu_s},
+        .serial = r->serial, .wish = a->wish};
     struct turn_terms terms;
 
-    if (s->cfg.hooks.terms(s->cfg.hooks.domains.arg, &a->env, &terms))
+    if (r->serial)
+        m.wish.run_time_s = r->run_time_s;
+    else if (s->cfg.hooks.terms(s->cfg.hooks.domains.arg, &a->env, &terms))
         m.wish.run_time_s = terms.run_time_s;
     s->ask_at = turn_sooner(s->ask_at, turn_line_say(s, now, &a->line, TURN_CLIENT, &s->rep, &m));
 }
@@ -42,8 +48,8 @@ static void say(struct turns *s, vi_time now, struct turn_asking *a)
 void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
                     const struct turn_request *r)
 {
-    struct turn_asking *a = asking_of(s, env);
-    if (!a && (r->kind == TURN_WISH_NONE || !(a = add_asking(s, env))))
+    struct turn_asking *a = asking_of(s, turn_job_id(env, r->serial));
+    if (!a && (r->kind == TURN_WISH_NONE || !(a = add_asking(s, env, r->serial))))
         return;
 
     bool is_new = r->kind != a->wish.request.kind || r->attempt != a->wish.request.attempt;
@@ -63,15 +69,16 @@ void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
 
 static bool says_it_fits(const struct turn_answer *a)
 {
-    bool is_for_now = (a->why >= TURN_WHY_JOBS && a->why <= TURN_WHY_LIMITS) ||
-                      (a->why >= TURN_WHY_LENDER && a->why != TURN_WHY_UNSUITED);
+    bool is_for_now =
+        (a->why >= TURN_WHY_JOBS && a->why <= TURN_WHY_LIMITS) ||
+        (a->why >= TURN_WHY_LENDER && a->why < TURN_WHY_OVERLAP && a->why != TURN_WHY_UNSUITED);
 
     return a->is >= ANSWER_PLACING || (a->is == ANSWER_WAITS && is_for_now);
 }
 
 void turn_wish_answered(struct turns *s, vi_time now, const struct turn_msg *m)
 {
-    struct turn_asking *a = asking_of(s, &m->env);
+    struct turn_asking *a = asking_of(s, turn_job_id(&m->env, m->serial));
     if (!a || turn_line_hear(&a->line, now, &s->rep, m) == TURN_OUTDATED)
         return;
 
@@ -79,7 +86,7 @@ void turn_wish_answered(struct turns *s, vi_time now, const struct turn_msg *m)
     if (is_open && m->answer.attempt == a->wish.request.attempt) {
         a->answer = m->answer;
         a->place = m->place;
-        a->until_s = m->times.until_s;
+        a->times = m->times;
         a->has_fitted |= says_it_fits(&m->answer);
         a->wish.is_taken = m->answer.is == ANSWER_PLACED;
         if (a->wish.is_taken) /* so the next representative knows whom to keep asking */
@@ -103,10 +110,10 @@ void turn_wishes_say(struct turns *s, vi_time now)
     }
 }
 
-void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *env,
+void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *job,
                    struct turn_verdict *out)
 {
-    const struct turn_asking *a = asking_of(s, env);
+    const struct turn_asking *a = asking_of(s, *job);
 
     *out = (struct turn_verdict){TURN_MUST_WAIT, .why = TURN_WHY_UNANSWERED};
     if (a && a->wish.is_taken) {
@@ -116,6 +123,6 @@ void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *env,
             out->is = TURN_NEVER_FITS;
         out->why = a->answer.why;
         out->reason = a->answer.reason;
-        out->until_s = a->until_s;
+        out->until_s = a->times.until_s;
     }
 }

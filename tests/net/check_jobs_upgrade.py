@@ -12,8 +12,6 @@ from releases import RELEASED, form, upgrade
 lab = Lab(hosts=2, cpus=2, memory=4096, settings={"settle-time": 0, "evaluation-period": 1})
 first, second = lab.hosts
 first.program = second.program = RELEASED
-# As in policy/turns/wish.c: a restarted host takes a younger order for new, and refuses it while a host is away.
-FRESH_S = 60
 
 
 def creation(job, run_time):
@@ -64,7 +62,6 @@ def the_release_has_three_jobs():
     lab.spawn(first.ns, first.program, "-c", first.conf, *creation("later", "100h"), stdout=subprocess.DEVNULL,
               stderr=subprocess.DEVNULL)
     await_all_three()
-    wait_for("the last job has waited", lambda: first.json("queue")["jobs"][-1]["waited_s"] > FRESH_S + 1, 120)
 
 
 @test
@@ -84,6 +81,10 @@ def one_host_is_upgraded():
 def the_jobs_take_their_turns():
     """the first beside a host of the release, and the last when both hosts are upgraded"""
     first.order("env", "stop", "short")
+    await_states(long="running", later="waiting")
+    first.order("env", "start", "short", "1-2", "--run-time", "30m")  # The release takes these for all of its job.
+    await_all_three()
+    first.order("env", "stop", "short", "1-2")
     await_states(long="running", later="waiting")
     upgrade(second)
     lab.wait_members(2)

@@ -30,7 +30,7 @@ def run_time():
 
 
 def row(h):
-    rows = [j for j in h.json("queue")["jobs"] if j["name"] == "job"]
+    rows = [j for j in h.json("queue")["jobs"] if j["name"] == "job" and j["state"] == "waiting"]
     assert len(rows) <= 1, rows
     return rows[0] if rows else {}
 
@@ -79,13 +79,14 @@ def the_head_does_not_count():
 
 @test
 def a_held_start_is_shown_on_every_host():
-    """beside the nodes that run, or as a job of its own"""
+    """in a row of its own"""
     wait_for("host2 knows the run time", lambda: "run_time_s" in second.json("env", "show", "job"))
     start = pool.submit(second.order, "env", "start", "job", "3")
     for h in lab.hosts:
-        wait_for("the queue tells", lambda h=h: "a further start waits, since the grant" in row(h).get("why", ""))
+        wait_for("the queue tells", lambda h=h: "the grant" in row(h).get("why", ""))
+        assert row(h)["label"] == "job[3]"
     assert "lets 8 vCPUs run: 8 run" in first.order("explain", "job").stdout
-    assert "lets 8 vCPUs run" in json.loads(owner("queue --json").stdout)["jobs"][0]["why"]
+    assert "lets 8 vCPUs run" in json.loads(owner("queue --json").stdout)["jobs"][-1]["why"]
     owner("stop 1-2")
     start.result()
 
@@ -104,6 +105,23 @@ def a_waiting_start_ends_with_the_grant():
     assert "ended" in refused(held.pop().result())
     assert "job-1" not in places(lab, "job")
     first.order("env", "grant", "job", "--until", "1d", "--max-running-vcpus", "0")
+
+
+@test
+@needs()
+def a_grant_gives_and_limits_run_times():
+    """so that the owner's starts always take turns"""
+    first.order("env", "stop", "job", "1-3")
+    first.order("env", "priority", "job", "--run-time", "0")
+    assert "longer" in refused(first.order(*"env grant job --run-time 3h --max-run-time 2h".split(), check=False))
+    first.order(*"env grant job --run-time 30m --max-run-time 2h".split())
+    assert "at most 2:00:00" in refused(owner("start 1 --run-time 3h", check=False))
+    owner("start 1")
+    owner("start 2 --run-time 2h")
+
+    def run_times():
+        return {j["node_list"]: j["run_time_s"] for j in json.loads(owner("queue --json").stdout)["jobs"]}
+    wait_for("both jobs are listed", lambda: run_times() == {"1": 1800, "2": 7200})
 
 
 @test

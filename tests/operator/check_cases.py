@@ -15,6 +15,7 @@ import crowding_cases  # noqa: E402, F401
 import default_cases  # noqa: E402, F401
 import downtime_cases  # noqa: E402, F401
 import hardware_cases  # noqa: E402, F401
+import job_cases  # noqa: E402, F401
 import lender_cases  # noqa: E402, F401
 import limit_cases  # noqa: E402, F401
 import name_cases  # noqa: E402, F401

@@ -29,7 +29,7 @@ struct args {
         *passphrase_file, *priority, *ramdisk, *remove, *room, *running_vcpus, *head_memory,
         *head_vcpus, *shares, *sharing, *since, *state, *subject, *times, *to, *ttl, *type, *uses,
         *vcpus, *weight, *why, *without, *witnesses;
-    const char *by, *run_time, *all_features;
+    const char *by, *run_time, *max_run_time, *all_features;
     const char *timeout;
     bool csv;
     const char *file, *address;

@@ -16,17 +16,20 @@ static void warn_of_schedulers(const msgpack_object *queue)
 
 void cli_print_queue(const msgpack_object *r)
 {
-    static const struct cli_field fields[] = {{"name", "JOB", CLI_NAME},
-                                              {"state", "STATE", CLI_TEXT},
-                                              {"domain", "DOMAIN", CLI_TEXT | CLI_SPARE},
-                                              {"vcpus", "VCPUS", CLI_COUNT},
-                                              {"hosts", "HOSTS", CLI_COUNT | CLI_SPARE},
-                                              {"run_time_s", "RUN TIME", CLI_SECONDS},
-                                              {"used_s", "USED", CLI_SECONDS},
-                                              {"waited_s", "WAITED", CLI_SECONDS | CLI_SPARE},
-                                              {"until_s", "FOR ABOUT", CLI_SECONDS},
-                                              {"why", "WHY", CLI_TEXT},
-                                              {NULL, NULL, CLI_TEXT}};
+    const msgpack_object *first = NULL;
+    /* A representative that isn't upgraded knows a job only by its environment. */
+    bool has_labels = cli_each(cli_get(r, "jobs"), &first) && cli_get(first, "label");
+    const struct cli_field fields[] = {{has_labels ? "label" : "name", "JOB", CLI_NAME},
+                                       {"state", "STATE", CLI_TEXT},
+                                       {"domain", "DOMAIN", CLI_TEXT | CLI_SPARE},
+                                       {"vcpus", "VCPUS", CLI_COUNT},
+                                       {"hosts", "HOSTS", CLI_COUNT | CLI_SPARE},
+                                       {"run_time_s", "RUN TIME", CLI_SECONDS},
+                                       {"used_s", "USED", CLI_SECONDS},
+                                       {"waited_s", "WAITED", CLI_SECONDS | CLI_SPARE},
+                                       {"until_s", "FOR ABOUT", CLI_SECONDS},
+                                       {"why", "WHY", CLI_TEXT},
+                                       {NULL, NULL, CLI_TEXT}};
 
     cli_table(cli_get(r, "jobs"), fields,
               "no job runs or waits: `violin env create` and `violin env start` take `--run-time`");
@@ -46,7 +49,8 @@ void cli_explain_turn(struct cli_client *c, const char *env)
         if (!cli_text_is(j, "name", env))
             continue;
 
-        printf("\nThe job %s is %s", env, cli_text(j, "state"));
+        printf("\nThe job %s is %s", cli_get(j, "label") ? cli_text(j, "label") : env,
+               cli_text(j, "state"));
         if (cli_get(j, "until_s"))
             printf(" for about %s more", cli_shown(j, "until_s", CLI_SECONDS));
         if (cli_get(j, "why"))
@@ -61,7 +65,8 @@ const struct cli_command cli_queue_commands[] = {
     {.name = "queue",
      .args = "",
      .what = "List the jobs that run, wait or are parked.",
-     .text = "A job is an environment with a `run-time`. It runs on whole CPUs or not at all. The "
+     .text = "A job is the nodes of one start, in an environment with a `run-time`. It runs on "
+             "whole CPUs or not at all. The "
              "list is in the order in which jobs get CPUs, and has this domain's jobs in other "
              "domains, too.\n"
              "FOR ABOUT is the time until a running job should end, or another should run. It "

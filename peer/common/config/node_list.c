@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 
 #define DIGITS      "0123456789"
 #define DIGITS_MOST 6
@@ -101,4 +102,21 @@ int node_list_number(const char *env, const char *name)
     if (!strcmp(name, "head"))
         return 0;
     return name[0] != '0' && digits_at(name) && !name[digits_at(name)] ? atoi(name) : -1;
+}
+
+const char *node_list_ranges(uint64_t numbers, char out[NODE_LIST_RANGES])
+{
+    out[0] = '\0';
+    for (unsigned last = 1; numbers; last++, numbers >>= 1) {
+        const unsigned first = last;
+        if (!(numbers & 1))
+            continue;
+
+        for (; numbers & 2; numbers >>= 1)
+            last++;
+        (void)vi_text_item(out, NODE_LIST_RANGES, ",", "%u", first);
+        if (last > first)
+            (void)vi_text_add(out, NODE_LIST_RANGES, "-%u", last);
+    }
+    return out;
 }

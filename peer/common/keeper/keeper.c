@@ -209,9 +209,11 @@ static struct kept_guest *record_of(struct keeper *k, const struct vi_id *guest)
 static void note_description(struct kept_guest *g)
 {
     struct hv_description d;
+    const char *options = guest_described(&g->is, &d) ? d.options : "";
 
     g->revision++;
-    (void)guest_settings_read(&g->settings, guest_described(&g->is, &d) ? d.options : "");
+    (void)guest_settings_read(&g->settings, options);
+    g->node_job = guest_node_job(options);
 }
 
 /* Replaces all of a record but its owner. An operation that is under way stays so. */

@@ -111,6 +111,7 @@ struct kept_guest {
     unsigned revision;              /* grows with each change of its description */
     bool asks_domain;               /* this process awaits the outcome of is.intent */
     struct guest_settings settings; /* as its description has them */
+    struct node_job node_job;       /* the same */
 
     /* saved.c */
     struct guest_saving {
@@ -176,6 +177,7 @@ struct kept_guest {
     vi_time again; /* the next operation may begin */
     vi_time alone; /* when no other host had it, if its shared disks are asked for since; else 0 */
     vi_time stop_ordered_at; /* by its environment's job, which ends a start that waits */
+    vi_time turn_came_at;    /* when a start has last said that its job has its turn */
 };
 
 /* ---- keeper.c: the core's life ---- */

@@ -19,6 +19,8 @@
 #define LOCKED     "~locked="
 #define FIRST_NAME "~first_name="
 #define HOSTS_OWN  "~hosts_own="
+#define JOB        "~job="
+#define RUN_TIME   "~run_time="
 
 /* Reads a number and the character after it. NULL: they aren't there. */
 static const char *number(const char *text, uint32_t most, char after, uint32_t *out)
@@ -141,6 +143,23 @@ void guest_vlans_copy(struct hv_description *edited, const struct hv_description
     guest_note_vlans(edited->options, has_its_networks ? guest_vlans(was->options, vlans) : "");
 }
 
+struct node_job guest_node_job(const char *options)
+{
+    return (struct node_job){(uint32_t)hv_options_number(options, JOB, UINT32_MAX),
+                             (uint32_t)hv_options_number(options, RUN_TIME, UINT32_MAX)};
+}
+
+bool guest_note_node_job(char options[HV_OPTIONS_MAX], struct node_job job)
+{
+    char lines[LINE_SIZE];
+
+    hv_options_drop(options, JOB);
+    hv_options_drop(options, RUN_TIME);
+    snprintf(lines, sizeof lines, JOB "%" PRIu32 "\n" RUN_TIME "%" PRIu32 "\n", job.serial,
+             job.run_time_s);
+    return !job.run_time_s || hv_options_add(options, lines);
+}
+
 #define SENT_LINE "~" GUEST_SENT_OPTION "%08" PRIx32 "\n"
 
 bool guest_was_sent(const char *options, uint32_t mark)
@@ -172,6 +191,7 @@ void guest_settings_make_new(char options[HV_OPTIONS_MAX])
 {
     hv_options_drop(options, LOCKED);
     hv_options_drop(options, FIRST_NAME);
+    (void)guest_note_node_job(options, (struct node_job){0});
     hv_options_drop(options, "~" GUEST_SENT_OPTION);
 }
 
@@ -188,6 +208,7 @@ void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
         guest_set_hosts_own(to, true);
     if (guest_settings_read(&s, from))
         (void)guest_settings_write(&s, to);
+    (void)guest_note_node_job(to, guest_node_job(from));
     copy_sent(to, from);
     guest_doubts_copy(to, from);
     guest_paths_copy(to, from);

@@ -58,7 +58,16 @@ bool guest_first_name(const char *options, char out[HV_NAME_MAX]);
 bool guest_note_sent(char options[HV_OPTIONS_MAX], uint32_t mark);
 bool guest_was_sent(const char *options, uint32_t mark);
 
-/* For a copy that is a new guest: drops the lock, the first name and those marks. */
+/* The parallel job for which a node was last started. guest_settings_copy() takes it along. */
+struct node_job {
+    uint32_t serial;     /* as in turn_job_id() */
+    uint32_t run_time_s; /* 0: its environment's */
+};
+struct node_job guest_node_job(const char *options);
+/* Replaces the line. False: there is no room. */
+bool guest_note_node_job(char options[HV_OPTIONS_MAX], struct node_job job);
+
+/* For a copy that is a new guest: drops the lock, the first name, its job and those marks. */
 void guest_settings_make_new(char options[HV_OPTIONS_MAX]);
 
 /* The VLANs that its port had when it last ran, as in struct hv_guest. It starts only if its new

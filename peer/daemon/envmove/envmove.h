@@ -34,10 +34,11 @@ void envmove_made_abroad(struct daemon *d, const struct vi_id *job, const struct
                          const char *domain, unsigned vcpus);
 /* The other domain to which an operator has last moved it, as far as this host knows; or NULL. */
 const struct federation_domain *envmove_ordered_to(struct daemon *d, const struct vi_id *env);
-/* For queue/. `planned` answers the core's hook `turn`. */
+/* For queue/. These answer the core's hooks `turn` and `has_several_jobs`. */
 typedef int envmove_planned(const struct daemon *d, const struct vi_id *env,
                             struct vi_id hosts[ENVMOVE_GUESTS]);
-void envmove_use_turns(struct daemon *d, envmove_planned *planned);
+typedef bool envmove_divides(const struct daemon *d, const struct vi_id *env);
+void envmove_use_turns(struct daemon *d, envmove_planned *planned, envmove_divides *divides);
 /* At the representative: moves a job to the domain that has a place for it. */
 void envmove_take_turn(struct daemon *d, const struct vi_id *env, const struct vi_id *domain);
 bool envmove_leads(const struct daemon *d, const struct vi_id *env);

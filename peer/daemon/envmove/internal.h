@@ -32,6 +32,7 @@ struct envmove_daemon {
     struct envmoves *core;
     struct quotas *quotas;
     envmove_planned *planned;
+    envmove_divides *divides;
     bool represents; /* this host represents its domain, as the core was told */
     vi_time warn_at, lending_at;
     unsigned lending_open; /* gatherings of lending.c */

@@ -399,6 +399,13 @@ static int turn(void *arg, const struct vi_id *env_id, struct vi_id out[ENVMOVE_
     return d->envmove->planned ? d->envmove->planned(d, env_id, out) : -1;
 }
 
+static bool has_several_jobs(void *arg, const struct vi_id *env_id)
+{
+    const struct daemon *d = arg;
+
+    return d->envmove->divides && d->envmove->divides(d, env_id);
+}
+
 /* ---- the settings ---- */
 
 void envmove_settings(struct daemon *d, struct envmove_config *out)
@@ -446,6 +453,7 @@ void envmove_settings(struct daemon *d, struct envmove_config *out)
                                      .arriving = arriving,
                                      .can_take = can_take,
                                      .turn = turn,
+                                     .has_several_jobs = has_several_jobs,
                                      .wall = wall,
                                      .rules = places_rules_all};
     *out = c;

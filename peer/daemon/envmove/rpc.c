@@ -174,9 +174,10 @@ void envmove_explain(struct daemon *d, struct vi_writer *w, const struct env *e)
 
 /* ---- jobs' turns ---- */
 
-void envmove_use_turns(struct daemon *d, envmove_planned *planned)
+void envmove_use_turns(struct daemon *d, envmove_planned *planned, envmove_divides *divides)
 {
     d->envmove->planned = planned;
+    d->envmove->divides = divides;
 }
 
 /* If the move is refused, the queue sees that this host leads none. */

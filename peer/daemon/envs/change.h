@@ -47,7 +47,10 @@ enum env_part {
     ENV_PART_RUN_TIME,
     ENV_PART_ALL_FEATURES,
     ENV_PART_SHARES,
-    ENV_PART_RUNNING_VCPUS, /* of one owner's grant, too */
+    /* These belong to one owner's grant, too. */
+    ENV_PART_RUNNING_VCPUS,
+    ENV_PART_OWNERS_RUN_TIME,
+    ENV_PART_MAX_RUN_TIME,
     ENV_PARTS
 };
 

@@ -266,6 +266,12 @@ static uint32_t last_lapse(const struct env_grant *before)
     return before->lapsed ? before->lapsed : GRANT_NEVER_LAPSED;
 }
 
+/* A host that isn't upgraded refuses the parts about run times. A new owner begins without them. */
+static bool is_worth_noting(const struct env *e, enum env_part part)
+{
+    return part < ENV_PART_OWNERS_RUN_TIME || e->grant.run_time_s || e->grant.max_run_time_s;
+}
+
 int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, char *why,
                    size_t cap)
 {
@@ -292,7 +298,7 @@ int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, c
         envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_OWNER});
     for (enum env_part part = ENV_PART_KEYS; part < ENV_PARTS && !withdraws; part++)
         if (env_part_record(part) == ENV_RECORD_GRANT &&
-            (new_owner || envs_part_lacks(e, &before[part])))
+            (new_owner ? is_worth_noting(e, part) : envs_part_lacks(e, &before[part])))
             envs_part_ordered(d, e, (struct env_value){.part = part});
     return 0;
 }

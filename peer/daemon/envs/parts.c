@@ -26,6 +26,8 @@ static uint64_t number_of(const struct env *e, const struct env_value *v)
     case ENV_PART_BANDWIDTH: return e->def.bandwidth;
     case ENV_PART_SHARES: return e->def.shares;
     case ENV_PART_RUNNING_VCPUS: return e->grant.max_running_vcpus;
+    case ENV_PART_OWNERS_RUN_TIME: return e->grant.run_time_s;
+    case ENV_PART_MAX_RUN_TIME: return e->grant.max_run_time_s;
     case ENV_PART_ALLOWED: return env_allows(&e->def, v->domain);
     case ENV_PART_PRIORITY: return e->priority;
     case ENV_PART_RULE: return envs_rule_like(e, &v->rule) != NULL;
@@ -142,6 +144,8 @@ static struct env_grant grant_with(struct env_grant g, const struct env_value *v
     case ENV_PART_UNTIL: g.until = (uint32_t)v->number; break;
     case ENV_PART_GUESTS: g.guests = v->guests; break;
     case ENV_PART_RUNNING_VCPUS: g.max_running_vcpus = (unsigned)v->number; break;
+    case ENV_PART_OWNERS_RUN_TIME: g.run_time_s = (uint32_t)v->number; break;
+    case ENV_PART_MAX_RUN_TIME: g.max_run_time_s = (uint32_t)v->number; break;
     case ENV_PART_REBUILD: g.may_rebuild = v->number; break;
     case ENV_PART_MAX_SNAPSHOTS: g.max_snapshots = (unsigned)v->number; break;
     default: break;

@@ -218,6 +218,8 @@ struct env_grant {
      * tell whether an extension came in time. 0: its record ends before `guests`. */
     uint32_t lapsed;
     unsigned max_running_vcpus; /* of all its guests, which only holds starts back; 0: any */
+    /* Of the owner's jobs: the default, and the longest. With either, they all take turns. */
+    uint32_t run_time_s, max_run_time_s;
 };
 
 struct env_grant_record {
@@ -229,6 +231,9 @@ extern const struct signed_codec env_grant_record_signed;
 void env_grant_key(struct vi_id *out, const struct vi_id *env);
 /* Letters, digits and . _ - @ +, beginning with a letter or digit. */
 bool grant_owner_valid(const char *name);
+/* Returns the run time of an owner's start that names none, if the environment's is `of_env`.
+ * 0: the grant says nothing of run times. */
+uint32_t grant_default_run_time(const struct env_grant *g, uint32_t of_env);
 /* Turns a key into the form in which a grant keeps it if it may only show, start and stop. Its last
  * bytes become a mark, so no host can take it for an owner's key. */
 void grant_mark_start_key(uint8_t key[GRANT_KEY_SIZE]);

@@ -46,6 +46,8 @@ static const struct {
     [ENV_PART_MAX_SNAPSHOTS] = {"owner's snapshot limit", ENV_RECORD_GRANT, GRANT_SNAPSHOTS_MAX},
     [ENV_PART_SHARES] = {"shares", ENV_RECORD_DEFINITION, ENV_SHARES_MAX},
     [ENV_PART_RUNNING_VCPUS] = {"owner's running vCPUs", ENV_RECORD_GRANT, GRANT_RUNNING_MAX},
+    [ENV_PART_OWNERS_RUN_TIME] = {"owner's run time", ENV_RECORD_GRANT, ENV_RUN_TIME_MAX},
+    [ENV_PART_MAX_RUN_TIME] = {"owner's longest run time", ENV_RECORD_GRANT, ENV_RUN_TIME_MAX},
 };
 
 unsigned env_part_record(enum env_part part)

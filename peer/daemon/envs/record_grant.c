@@ -40,7 +40,9 @@ const struct signed_codec env_grant_record_signed = {ENV_LABEL, 0,
             F_BIN(env_grant_record, is.guests.named, is.guests.n),
             F_UINT(env_grant_record, is.max_snapshots, GRANT_SNAPSHOTS_MAX),
             F_ANY(env_grant_record, is.lapsed),
-            F_OPTIONAL(F_UINT(env_grant_record, is.max_running_vcpus, GRANT_RUNNING_MAX))),
+            F_OPTIONAL(F_UINT(env_grant_record, is.max_running_vcpus, GRANT_RUNNING_MAX),
+                F_OPTIONAL(F_UINT(env_grant_record, is.run_time_s, ENV_RUN_TIME_MAX),
+                    F_UINT(env_grant_record, is.max_run_time_s, ENV_RUN_TIME_MAX)))),
         F_LATER))};
 /* clang-format on */
 
@@ -138,11 +140,21 @@ bool grant_equal(const struct env_grant *a, const struct env_grant *b)
     bool same_keys =
         a->n_keys == b->n_keys && !memcmp(a->key, b->key, a->n_keys * sizeof a->key[0]);
     bool same_limits = a->max_guests == b->max_guests && !memcmp(&a->max, &b->max, sizeof a->max) &&
-                       a->until == b->until && a->max_running_vcpus == b->max_running_vcpus;
+                       a->until == b->until && a->max_running_vcpus == b->max_running_vcpus &&
+                       a->run_time_s == b->run_time_s && a->max_run_time_s == b->max_run_time_s;
     bool same_rights = a->may_rebuild == b->may_rebuild && a->max_snapshots == b->max_snapshots;
 
     return !strcmp(a->owner, b->owner) && same_keys && same_limits && same_rights &&
            grant_guests_equal(&a->guests, &b->guests);
+}
+
+uint32_t grant_default_run_time(const struct env_grant *g, uint32_t of_env)
+{
+    uint32_t usual = g->run_time_s ? g->run_time_s : of_env;
+
+    if (!g->max_run_time_s)
+        return g->run_time_s;
+    return usual && usual < g->max_run_time_s ? usual : g->max_run_time_s;
 }
 
 bool grant_never_ended(const struct env_grant *g, uint32_t until)

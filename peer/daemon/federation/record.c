@@ -68,8 +68,8 @@ static const struct codec summary_fields = CODEC(federation_summary, CODEC_UNBOU
     F_ANY(federation_summary, cpu_used_pct),
     F_ANY(federation_summary, memory_mib),
     F_ANY(federation_summary, memory_free_mib),
-    F_ANY(federation_summary, unused[0]),
-    F_ANY(federation_summary, unused[1]),
+    F_ANY(federation_summary, knows_serials),
+    F_ANY(federation_summary, unused),
     F_ANY(federation_summary, cpu_claimed_pct));
 
 static const struct codec card_codec = CODEC(federation_card, CODEC_UNBOUNDED, F_TUPLE(

@@ -100,7 +100,8 @@ struct federation_summary {
     uint32_t hosts, suspects, environments;
     uint32_t cpu_pct, cpu_used_pct; /* percent of one CPU, summed over the hosts */
     uint64_t memory_mib, memory_free_mib;
-    uint32_t unused[2]; /* 0 */
+    uint32_t knows_serials; /* 1: all of its hosts do, as in struct policy_load */
+    uint32_t unused;        /* 0 */
     /* The sum of place_claimed_pct(). */
     uint32_t cpu_claimed_pct;
 };

@@ -469,11 +469,13 @@ static void domain_load(struct daemon *d, struct federation_summary *out)
     struct survey_total t = {0};
     double claimed_pct = 0;
     size_t pos = 0;
+    out->knows_serials = 1;
     while (gossip_summary_next(d->gossip, daemon_now(), &pos, &s)) {
         if (!net_is_alive(d, &s.id) || policy_summary_decode(&l, s.bytes, s.len))
             continue; /* a dead host's room can't be used */
         survey_add(&t, &l);
         claimed_pct += place_claimed_pct(&l);
+        out->knows_serials &= l.knows_serials || !l.total_kb;
     }
     out->cpu_pct = (uint32_t)t.capacity_pct;
     out->cpu_used_pct = (uint32_t)t.demand_pct;

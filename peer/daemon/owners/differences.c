@@ -93,6 +93,8 @@ void grant_tell_changes(struct granting *g, const struct env *e, struct vi_write
     tell_limit(&t, "max-memory", " MiB", was->max.memory_mib, is->max.memory_mib);
     tell_limit(&t, "max-vcpus", "", was->max.vcpus, is->max.vcpus);
     tell_limit(&t, "max-running-vcpus", "", was->max_running_vcpus, is->max_running_vcpus);
+    tell_limit(&t, "run-time", " s", was->run_time_s, is->run_time_s);
+    tell_limit(&t, "max-run-time", " s", was->max_run_time_s, is->max_run_time_s);
     tell_limit(&t, "max-disk", " MiB", was->max.disk_mib, is->max.disk_mib);
     tell_count(&t, "max-snapshots", was->max_snapshots, is->max_snapshots);
     tell_end(&t, was, is);

@@ -59,6 +59,8 @@ void owners_write_grant(struct vi_writer *w, const struct env *e)
     put_limit(w, "max_mib", g->max.memory_mib);
     put_limit(w, "max_vcpus", g->max.vcpus);
     put_limit(w, "max_running_vcpus", g->max_running_vcpus);
+    put_limit(w, "run_time_s", g->run_time_s);
+    put_limit(w, "max_run_time_s", g->max_run_time_s);
     put_limit(w, "max_disk_mib", g->max.disk_mib);
     put_limit(w, "until", g->until);
     put_limit(w, "max_snapshots", g->max_snapshots);
@@ -348,6 +350,9 @@ static int store(struct granting *g, struct env *e, char *why, size_t cap)
     const struct env_template former = e->template;
     int err = (g->is.owner[0] ? grant_reseed : grant_unseed)(g, e, why, cap);
 
+    /* So the nodes that run already, and those that a resize adds, take turns, too. */
+    if (!err && !e->migration.run_time_s)
+        err = envs_set_run_time(g->d, e, grant_default_run_time(&g->is, 0), why, cap);
     if (!err)
         err = envs_set_grant(g->d, e, &g->is, why, cap);
     if (err)
@@ -405,10 +410,14 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
     read_limit(call, "max_mib", &g->is.max.memory_mib);
     read_limit(call, "max_vcpus", &g->is.max.vcpus);
     read_limit(call, "max_running_vcpus", &g->is.max_running_vcpus);
+    read_limit(call, "run_time_s", &g->is.run_time_s);
+    read_limit(call, "max_run_time_s", &g->is.max_run_time_s);
     read_limit(call, "max_disk_mib", &g->is.max.disk_mib);
     read_limit(call, "until", &g->is.until);
     read_rights(g);
-    if (!remote_ask_roster(d, &(struct roster_question){.env = g->env}, on_roster, g))
+    if (g->is.max_run_time_s && g->is.run_time_s > g->is.max_run_time_s)
+        rpc_error(call, VI_EINVAL, "`--run-time` is longer than `--max-run-time`");
+    else if (!remote_ask_roster(d, &(struct roster_question){.env = g->env}, on_roster, g))
         rpc_busy(call);
 }
 

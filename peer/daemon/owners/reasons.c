@@ -64,7 +64,8 @@ static void write_row(struct vi_writer *w, struct vi_reader job, bool is_own)
 {
     static const char *const numbers[] = {"nodes",  "vcpus",    "hosts",   "run_time_s",
                                           "used_s", "waited_s", "until_s", "lost_nodes"};
-    char text[DAEMON_NAME], why[OWNERS_VERDICT];
+    static const char *const texts[] = {"job", "node_list", "domain"};
+    char text[QUEUE_LABEL], why[OWNERS_VERDICT];
 
     vi_open_map(w);
     put_text(w, "name", is_own ? vi_field_text(job, "name", text, sizeof text) : "(another)");
@@ -73,8 +74,10 @@ static void write_row(struct vi_writer *w, struct vi_reader job, bool is_own)
         if (vi_has_field(job, numbers[i]))
             put_uint(w, numbers[i], (uint64_t)vi_field_number(job, numbers[i]));
 
-    if (is_own)
-        put_text(w, "domain", vi_field_text(job, "domain", text, sizeof text));
+    if (vi_has_field(job, "label"))
+        put_text(w, "label", is_own ? vi_field_text(job, "label", text, sizeof text) : "(another)");
+    for (unsigned i = 0; is_own && i < ARRAY_SIZE(texts); i++)
+        put_text_if_any(w, texts[i], vi_field_text(job, texts[i], text, sizeof text));
     if (is_own && vi_has_field(job, "why_without_names"))
         put_text(w, "why", vi_field_text(job, "why_without_names", why, sizeof why));
     else if (is_own && vi_has_field(job, "parked_for"))

@@ -305,9 +305,21 @@ void owner_do_env(struct daemon *d, struct rpc_call *call)
     if (!q || !rpc_copy_text(call, "nodes", q->nodes, sizeof q->nodes))
         return;
 
-    q->run_time_s = rpc_number(call, "run_time_s");
+    const struct env *e = envs_by_id(d, &q->is.env);
+    const unsigned most_s = e->grant.max_run_time_s;
+    bool starts = rpc_takes(q->entry, "run_time_s");
+
+    q->run_time_s =
+        rpc_number_or(call, "run_time_s",
+                      starts ? grant_default_run_time(&e->grant, e->migration.run_time_s) : 0);
     if (!q->run_time_s && vi_has_field(rpc_params(call), "run_time_s"))
         rpc_error(call, VI_EAUTH, "only the operator can take a run time off: give a longer one");
+    else if (most_s && q->run_time_s > most_s)
+        rpc_error(
+            call, VI_EAUTH,
+            "your grant allows a run time of at most %u:%02u:%02u: give a shorter one, or ask "
+            "the operator",
+            most_s / 3600, most_s / 60 % 60, most_s % 60);
     else
         begin(q, NULL);
 }

@@ -310,6 +310,7 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     s->has_pool = d->cfg.disk_pool[0];
     s->pool_cpus = host_machine(d)->pool_cpus;
     s->has_failed = daemon_warning(d, WARN_CREATE)[0];
+    s->knows_serials = true;
     s->disk_known = host_disks(d)->known;
     s->disk_free_kb = host_disks(d)->room / 2;
     envmove_snapshot(d);

@@ -75,10 +75,10 @@ enum provision_right provision_question_needs(const uint8_t *data, size_t len)
 
     if (provision_question_decode(&q, data, len))
         return PROVISION_NEEDS_ENV;
-    if (q.ask == PROVISION_ASK_WHAT || q.ask == PROVISION_ASK_LIST)
+    if (q.ask == PROVISION_ASK_WHAT || (q.ask == PROVISION_ASK_LIST && !q.stops))
         return PROVISION_ANYBODY;
 
-    bool stops = q.ask == PROVISION_ASK_SET && q.want != WANT_RUN;
+    bool stops = q.stops || (q.ask == PROVISION_ASK_SET && q.want != WANT_RUN);
     return stops || q.ask == PROVISION_ASK_SEND ? PROVISION_NEEDS_OPERATE : PROVISION_NEEDS_ENV;
 }
 

@@ -269,7 +269,13 @@ struct provision_hooks {
     /* As TURNS_EV_WISH. `domain` is where the nodes of a START are; "": this one. */
     void (*wish)(void *arg, const struct vi_id *env, const struct turn_request *r,
                  const char *domain);
-    void (*verdict)(void *arg, const struct vi_id *env, struct provision_verdict *out);
+    void (*verdict)(void *arg, const struct vi_id *env, uint32_t serial,
+                    struct provision_verdict *out);
+    /* Do all hosts that it may use keep its jobs apart? Otherwise all its nodes are one job. This
+     * hook and the next may be NULL. */
+    bool (*knows_serials)(void *arg, const struct vi_id *env);
+    /* A node here has changed its job, or its job's turn has come. */
+    void (*job_changed)(void *arg);
     /* As places_request(). Without it, a wish describes the nodes only by their size. */
     void (*request)(void *arg, const struct vi_id *env, struct place_guest *nodes, unsigned n,
                     size_t bytes, struct place_request *out);
@@ -471,11 +477,13 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name, enum provision_kind kind,
                     bool force, unsigned least, const struct provision_spec *spec, char *why,
                     size_t cap);
-/* A START or STOP of some nodes. Several may be under way if they have no node in common. */
+/* A START or STOP of some nodes. Several may be under way if they have no node in common, or if the
+ * queue orders them. */
 int provision_order_nodes(struct provision *m, vi_time now, const struct vi_id *id,
                           const struct vi_id *env, const char *env_name, enum provision_kind kind,
                           bool force, const struct provision_nodes *nodes, char *why, size_t cap);
-/* The START that has just begun gives its environment this run time, unless it is refused. */
+/* The START that has just begun has this run time. Unless it is refused, its environment gets that,
+ * too, if it has none or if the start is no job of its own (place/core_own_job.c). */
 void provision_order_run_time(struct provision *m, const struct vi_id *id, uint32_t seconds);
 /* The STOP that has just begun saves its guests, all at once. */
 void provision_order_save(struct provision *m, const struct vi_id *id);
@@ -516,6 +524,8 @@ struct provision_job_view {
     struct {
         unsigned nodes, vcpus; /* 0: it is no START that waits outside the queue */
         vi_time since;
+        uint64_t numbers;
+        struct node_job job;
     } held;
     bool has_list;
     bool is_own_fault; /* `why` is about the order alone, so an owner may read it */

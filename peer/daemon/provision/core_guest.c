@@ -384,6 +384,8 @@ static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
             return save(m, now, kept, q, a);
         if (kept && (!may_want(m, q, a) || (q->want == WANT_RUN && !may_restore(kept, q, a))))
             return false;
+        if (kept && q->want == WANT_RUN && !provision_assign(m, now, kept, q, a))
+            return false;
         if (kept)
             set_want(m, now, kept, q->want);
         else if (g && (g->phase == PHASE_MADE || g->phase == PHASE_MAKING) &&
@@ -433,8 +435,15 @@ void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id 
                            const struct provision_question *q, struct provision_answer *a)
 {
     const struct provision_guest *g;
-    const struct kept_guest *kept;
+    struct kept_guest *kept;
+    if (q->ask == PROVISION_ASK_ASSIGN) {
+        kept = keeper_kept(m->cfg.keeper, &q->guest, ORIGIN_MADE);
+        if (kept && vi_id_equal(&kept->is.env, &q->env))
+            (void)provision_assign(m, now, kept, q, a);
+        return;
+    }
     if (q->ask == PROVISION_ASK_LIST) {
+        provision_withdraw_starts(m, &q->env, q->stops);
         provision_list(m, now, from, q, a);
         return;
     }

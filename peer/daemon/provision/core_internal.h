@@ -17,6 +17,8 @@
 /* Percent of one CPU that each vCPU of a guest is expected to use, until the guest was measured. */
 #define PROVISION_PCT_VCPU 20.0
 
+#define PROVISION_WITHDRAWN "it was stopped while it waited for its turn"
+
 enum provision_ask {
     PROVISION_ASK_LEASE = 1,
     PROVISION_ASK_MAKE,
@@ -34,7 +36,10 @@ enum provision_ask {
     PROVISION_ASK_INVITE,
     /* The stopped `guest` is to migrate. Its host answers GUEST_MOVING, then GUEST_NONE or
      * GUEST_REFUSED. The destination `to` gets the question, too, and takes part in `env`. */
-    PROVISION_ASK_SEND
+    PROVISION_ASK_SEND,
+    /* `guest` belongs to `node_job` from now on, unless it is off. The answers are those of SEND.
+     */
+    PROVISION_ASK_ASSIGN
 };
 
 /* The state of a guest, as its host tells it. The numbers are sent to other hosts. */
@@ -67,7 +72,8 @@ struct provision_question {
     unsigned number; /* LIST: tell of guests from this number on */
     bool head;       /* LIST: it is for a census, so guests count that have no record */
     /* MAKE: the job is committed, so no lease is needed. LIST: the asker wants traits, and a
-     * removal takes snapshots along; for a census: the environment is new. */
+     * removal takes snapshots along; for a census: the environment is new. SET: the job has its
+     * turn. */
     bool committed;
     /* LIST: WANT_REMOVE if these guests are to be removed, and the asker heeds GUEST_WAIT.
      * WANT_RUN if they are to start or stop, which brings `start`, and with traits `may_leave`. */
@@ -78,6 +84,11 @@ struct provision_question {
     bool cloud;               /* LEASE, MAKE: its last disk is a seed */
     struct vi_id to;
     bool save; /* SET with WANT_STOP: the guest is saved, and doesn't power off */
+    /* SET with WANT_RUN: the node's job. Without a serial, a node that runs keeps its job, whose
+     * run time can only grow. */
+    struct node_job node_job;
+    uint64_t
+        stops; /* LIST: the set of nodes that are being stopped, which withdraws their starts */
 };
 
 /* What is compared with a spec one by one. */
@@ -273,7 +284,7 @@ struct provision_away {
 /* A MAKE's or START's dealings with the queue. */
 struct provision_turn {
     struct turn_request request;     /* of kind NONE while it has no wish */
-    char nodes_in[PROVISION_DOMAIN]; /* START; "": this domain */
+    char nodes_in[PROVISION_DOMAIN]; /* where the nodes must be; "": this domain, or any */
     struct provision_verdict verdict;
     unsigned tries; /* how often it has begun to wait */
     bool has_come;
@@ -284,16 +295,27 @@ struct provision_turn {
     bool has_returned; /* that is why it waits now */
     unsigned n_excluded;
     struct place_exclusion excluded[PROVISION_RETURNS]; /* hosts that have let it down */
+    bool is_resumed; /* after a restart; so it has been accepted, and hosts may only be away */
+
+    /* START */
+    struct node_job job;
+    bool has_own_estimate; /* `job` hasn't just got its environment's */
+    bool joins;            /* its nodes run in another start's job */
+    enum turn_why cue;     /* with which the queue has made it look again */
+    /* Other jobs have some of its nodes, or have had. Their stops are not meant for it. */
+    bool overlaps, has_overlapped;
+    unsigned counted_vcpus; /* that ran when it began to wait */
 };
 
 /* How far a START is with the choice of its hosts. */
 struct provision_start {
-    enum { START_UNPLACED, START_MIGRATING, START_PLACED } stage;
+    enum { START_UNPLACED, START_CLAIMING, START_MIGRATING, START_PLACED } stage;
     bool stays;            /* a migration has failed, so the nodes start where they are */
     bool is_needy;         /* in mode `observe`, a node only leaves a host that lacks its memory */
     bool was_stopped;      /* by an order on another host, while it waited */
     unsigned nodes, vcpus; /* that it starts, without the head */
     unsigned all_vcpus;    /* the same with those of its nodes that run already */
+    uint64_t numbers;      /* the set of all those */
 };
 
 struct provision_job {
@@ -432,6 +454,13 @@ bool provision_is_meant(const struct provision_nodes *nodes, unsigned number);
 /* May such an order be under way beside that job of the same environment? */
 bool provision_goes_beside(const struct provision_job *j, enum provision_kind kind,
                            const struct provision_nodes *nodes);
+/* May it also be under way because the queue lets the two take turns? */
+bool provision_is_queued_with(const struct provision *m, const struct provision_job *j,
+                              enum provision_kind kind, const struct provision_nodes *nodes);
+/* Returns the set of the nodes that are meant, without the head. */
+uint64_t provision_set_of(const struct provision_nodes *nodes);
+/* Ends the starts that a stop of these nodes withdraws. */
+void provision_withdraw_starts(struct provision *m, const struct vi_id *env, uint64_t stopped);
 
 /* core_look.c */
 /* Makes it a job that has just begun to look. */
@@ -477,8 +506,10 @@ struct provision_terms provision_terms_of(const struct provision *m, const struc
 int provision_check_vcpus(const struct provision *m, struct provision_job *j, unsigned vcpus);
 /* Ends the job if its environment's grant has ended, and returns whether it has. */
 bool provision_outlives_grant(struct provision *m, struct provision_job *j);
-/* Gives the environment its former run time back, if this START has changed it. */
-void provision_undo_run_time(struct provision *m, struct provision_job *j);
+/* Returns a host that has one of the nodes which the job's own join: one at home if there is any.
+ * NULL: there is no such node. */
+const struct vi_id *provision_host_of_others(const struct provision *m,
+                                             const struct provision_job *j);
 /* Starts on several hosts would each find the same vCPUs free. So if a grant limits these, a START
  * has the lock from its survey until its nodes run. False: it waits for that. */
 bool provision_may_count(struct provision *m, vi_time now, struct provision_job *j);
@@ -495,6 +526,20 @@ struct turn_request provision_start_request(const struct provision *m,
 bool provision_may_start(struct provision *m, vi_time now, struct provision_job *j);
 void provision_start_tick(struct provision *m, vi_time now, struct provision_job *j);
 void provision_start_answered(vi_time now, struct provision_item *t, enum provision_state state);
+
+/* place/core_own_job.c */
+/* Returns whether the START's nodes are to take turns, also by a run time that it brings. */
+bool provision_takes_turns(const struct provision *m, const struct provision_job *j);
+/* Decides which job the nodes of a START are, and gives the environment the run time if that is
+ * due. Returns an error with the job's `why`. */
+int provision_choose_job(struct provision *m, struct provision_job *j);
+/* Gives the environment its former run time back, if this START has changed it. */
+void provision_undo_run_time(struct provision *m, struct provision_job *j);
+/* Returns what a START tells its nodes' hosts of their job. */
+struct node_job provision_node_job(const struct provision_job *j);
+/* Stores a node's job as a SET or an ASSIGN says. False: that has failed, and `a` says so. */
+bool provision_assign(struct provision *m, vi_time now, struct kept_guest *g,
+                      const struct provision_question *q, struct provision_answer *a);
 
 /* place/core_table.c */
 /* A new job is all zeros, and goes at the next tick unless it is `used`. NULL: no memory. */

@@ -622,6 +622,8 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
     if (j->phase == JOB_WAITING && j->turn.request.kind == TURN_WISH_NONE) {
         out->held.nodes = j->start.nodes;
         out->held.vcpus = j->start.vcpus;
+        out->held.numbers = j->start.numbers;
+        out->held.job = j->turn.job;
         out->held.since = j->turn.since;
     }
     out->err = j->err;
@@ -681,7 +683,8 @@ int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id)
 {
     static const char why[] = "an operator has cancelled it";
     struct provision_job *j = job_of(m, id);
-    bool is_unbegun = j && j->is_queued && j->phase == JOB_PLACING;
+    bool is_unbegun = j && ((j->is_queued && j->phase == JOB_PLACING) ||
+                            (j->kind == PROVISION_START && j->phase == JOB_LOOKING));
 
     if (is_unbegun || (j && (j->phase == JOB_WAITING || j->phase == JOB_MOVING)))
         provision_job_over(m, j, VI_ECANCELED, why);

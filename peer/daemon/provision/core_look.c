@@ -45,7 +45,8 @@ static void plan_start(struct provision_job *j, struct provision_item *t,
 {
     vi_time waited = j->turn.tries ? j->began - j->turn.since : 0;
 
-    j->start.was_stopped |= l->stopped_ms && l->stopped_ms * VI_MSEC < waited;
+    j->start.was_stopped |=
+        !j->turn.has_overlapped && l->stopped_ms && l->stopped_ms * VI_MSEC < waited;
     t->start = l->start;
     t->vcpus = l->traits.vcpus;
     t->mib = l->traits.mib;
@@ -134,6 +135,22 @@ static enum guest_want purpose_of_list(const struct provision_job *j)
     return j->kind == PROVISION_START || j->kind == PROVISION_STOP ? WANT_RUN : WANT_STOP;
 }
 
+/* Returns the nodes whose waiting starts the host is to withdraw. Another domain has none. */
+static uint64_t stops_for(const struct provision *m, const struct provision_job *j,
+                          const struct vi_id *host)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    char why[PROVISION_WHY];
+    if (j->kind != PROVISION_STOP || vi_id_equal(host, &m->cfg.self) ||
+        provision_is_abroad(m, host))
+        return 0;
+
+    bool may_order = !h->may_order_others || !h->may_order_others(h->arg, j->kind, why, sizeof why);
+    bool is_understood = h->is_job && h->is_job(h->arg, &j->env) && h->knows_serials &&
+                         h->knows_serials(h->arg, &j->env);
+    return may_order && is_understood ? provision_set_of(&j->nodes) : 0;
+}
+
 static void look(struct provision *m, vi_time now, struct provision_job *j,
                  struct provision_job_host *h)
 {
@@ -143,7 +160,8 @@ static void look(struct provision *m, vi_time now, struct provision_job *j,
                                    .number = h->after ? h->after : j->least,
                                    .committed = j->fresh || j->kind == PROVISION_START ||
                                                 (j->kind == PROVISION_REMOVE && j->force),
-                                   .want = purpose_of_list(j)};
+                                   .want = purpose_of_list(j),
+                                   .stops = stops_for(m, j, &h->h.id)};
     struct provision_answer a;
     if (vi_id_equal(&h->h.id, &m->cfg.self)) {
         memset(&a, 0, sizeof a);

@@ -125,13 +125,25 @@ void provision_clear_remakes(struct provision *m, vi_time now, struct provision_
     provision_census_reset(j);
 }
 
+/* As provision_job_place(). The starts and stops of an environment's jobs never cease. */
+static struct provision_job *place_resize(struct provision *m, const struct vi_id *env, char *why,
+                                          size_t cap, int *err)
+{
+    bool has_way = true;
+
+    for (const struct provision_job *o = m->jobs; o; o = o->next)
+        if (o->used && o->phase != JOB_OVER && vi_id_equal(&o->env, env))
+            has_way &= provision_is_queued_with(m, o, PROVISION_MAKE, &(struct provision_nodes){0});
+    return provision_job_place(m, env, has_way, why, cap, err);
+}
+
 int provision_resize(struct provision *m, vi_time now, const struct vi_id *id,
                      const struct vi_id *env, const char *env_name,
                      const struct provision_spec *spec, unsigned guests, bool force,
                      const struct vi_id *confirmed, char *why, size_t cap)
 {
     int err;
-    struct provision_job *j = provision_job_place(m, env, false, why, cap, &err);
+    struct provision_job *j = place_resize(m, env, why, cap, &err);
     if (!j)
         return err;
 
@@ -150,7 +162,7 @@ int provision_add_node(struct provision *m, vi_time now, const struct vi_id *id,
                        const struct provision_spec *spec, unsigned number, char *why, size_t cap)
 {
     int err;
-    struct provision_job *j = provision_job_place(m, env, false, why, cap, &err);
+    struct provision_job *j = place_resize(m, env, why, cap, &err);
     if (!j)
         return err;
 

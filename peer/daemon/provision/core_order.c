@@ -45,9 +45,72 @@ bool provision_goes_beside(const struct provision_job *j, enum provision_kind ki
     return apart;
 }
 
+uint64_t provision_set_of(const struct provision_nodes *nodes)
+{
+    uint64_t set = 0;
+
+    for (unsigned i = 1; i <= PROVISION_GUESTS; i++)
+        set |= provision_is_meant(nodes, i) ? turn_node_bit(i) : 0;
+    return set;
+}
+
+static bool may_make_or_remove(const struct provision_job *j, const struct provision_nodes *nodes)
+{
+    bool may = !provision_has_list(nodes);
+
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++)
+        may |= nodes->is_named[t->number];
+    for (unsigned i = j->least; j->least && i <= PROVISION_GUESTS; i++)
+        may |= nodes->is_named[i];
+    return may;
+}
+
+/* Whatever waits finds the nodes anew when its turn comes. */
+bool provision_is_queued_with(const struct provision *m, const struct provision_job *j,
+                              enum provision_kind kind, const struct provision_nodes *nodes)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    bool sets = kind == PROVISION_START || kind == PROVISION_STOP;
+    if (!h->is_job || !h->is_job(h->arg, &j->env))
+        return false;
+
+    if (j->kind == PROVISION_MAKE)
+        return sets && !j->fresh && (j->phase == JOB_WAITING || !may_make_or_remove(j, nodes));
+    if (kind == PROVISION_MAKE) /* it would share its wish with a start that has no serial */
+        return j->turn.job.serial || (provision_has_list(&j->nodes) && !j->turn.tries &&
+                                      h->knows_serials && h->knows_serials(h->arg, &j->env));
+    return kind == PROVISION_START && j->kind == PROVISION_START;
+}
+
 static bool has_started_nothing(const struct provision_job *j)
 {
-    return j->phase == JOB_WAITING || j->phase == JOB_MOVING;
+    bool looks_again = j->kind == PROVISION_START && j->phase == JOB_LOOKING && j->turn.tries;
+
+    return j->phase == JOB_WAITING || j->phase == JOB_MOVING || looks_again;
+}
+
+/* A start that waits for another job's nodes outlasts the stop which ends that job. */
+static bool outlasts_stop(const struct provision_job *j, uint64_t stopped)
+{
+    uint64_t named = j->start.numbers ? j->start.numbers : provision_set_of(&j->nodes);
+
+    return j->kind == PROVISION_START && j->turn.overlaps && j->phase != JOB_SETTING &&
+           named & ~stopped;
+}
+
+/* A start that is still finding its nodes would have to wait, or would undo the stop. */
+static bool is_withdrawable(const struct provision *m, const struct provision_job *j)
+{
+    return j->kind == PROVISION_START &&
+           (has_started_nothing(j) || (j->phase == JOB_LOOKING && provision_takes_turns(m, j)));
+}
+
+void provision_withdraw_starts(struct provision *m, const struct vi_id *env, uint64_t stopped)
+{
+    for (struct provision_job *j = m->jobs; stopped && j; j = j->next)
+        if (j->used && vi_id_equal(&j->env, env) && is_withdrawable(m, j) &&
+            provision_set_of(&j->nodes) & stopped && !outlasts_stop(j, stopped))
+            provision_job_over(m, j, VI_ECANCELED, PROVISION_WITHDRAWN);
 }
 
 /* A REMOVE ends a MAKE of the same environment: one that isn't committed is dropped, and one that
@@ -73,8 +136,8 @@ static bool gives_way_to_stop(struct provision *m, struct provision_job *j, bool
 
     if (force && is_plain_stop && j->phase == JOB_SETTING)
         *asked_since = j->wave_since;
-    if (j->kind == PROVISION_START && has_started_nothing(j))
-        provision_job_over(m, j, VI_ECANCELED, "it was stopped while it waited for its turn");
+    if (is_withdrawable(m, j))
+        provision_job_over(m, j, VI_ECANCELED, PROVISION_WITHDRAWN);
     else if (force && (is_plain_stop || j->kind == PROVISION_START))
         provision_job_over(m, j, VI_ECANCELED, "a stop with `--force` has taken over");
     return j->phase == JOB_OVER;
@@ -95,6 +158,8 @@ static struct provision_job *begin(struct provision *m, vi_time now, const struc
     for (j = m->jobs; j; j = j->next)
         if (j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env))
             way &= provision_goes_beside(j, kind, nodes) ||
+                   provision_is_queued_with(m, j, kind, nodes) ||
+                   (kind == PROVISION_STOP && outlasts_stop(j, provision_set_of(nodes))) ||
                    (kind == PROVISION_REMOVE && gives_way(m, now, j)) ||
                    (kind == PROVISION_STOP && gives_way_to_stop(m, j, force, &asked_since));
     if (!(j = provision_job_place(m, env, way, why, cap, err)))
@@ -362,7 +427,9 @@ static void set(struct provision *m, vi_time now, struct provision_job *j, struc
                                    .guest = t->uuid,
                                    .env = j->env,
                                    .number = t->number,
-                                   .save = j->saves};
+                                   .committed = j->turn.has_come || j->turn.joins,
+                                   .save = j->saves,
+                                   .node_job = provision_node_job(j)};
     q.want = j->kind == PROVISION_START     ? WANT_RUN
              : j->kind == PROVISION_REMOVE  ? WANT_REMOVE
              : j->killing || discards(j, t) ? WANT_KILL

@@ -21,7 +21,7 @@ struct stored_job {
 static const struct codec question_codec = CODEC(provision_question, PROVISION_QUESTION_MAX,
     F_TUPLE(
         F_CONST(KIND_QUESTION),
-        F_RANGE(provision_question, ask, 1, PROVISION_ASK_SEND),
+        F_RANGE(provision_question, ask, 1, PROVISION_ASK_ASSIGN),
         F_BYTES(provision_question, job),
         F_BYTES(provision_question, guest),
         F_BYTES(provision_question, env),
@@ -33,7 +33,11 @@ static const struct codec question_codec = CODEC(provision_question, PROVISION_Q
         F_OPTIONAL(F_CUSTOM(provision_question, disks, guest_disks_write, guest_disks_read),
             F_OPTIONAL(F_BOOL(provision_question, cloud),
                 F_OPTIONAL(F_BYTES(provision_question, to),
-                    F_OPTIONAL(F_BOOL(provision_question, save)))))));
+                    F_OPTIONAL(F_BOOL(provision_question, save),
+                        F_OPTIONAL(
+                            F_ANY(provision_question, node_job.serial),
+                            F_UINT(provision_question, node_job.run_time_s, TURN_RUN_TIME_MAX),
+                            F_ANY(provision_question, stops))))))));
 
 const struct codec provision_answer_codec = CODEC(provision_answer, PROVISION_ANSWER_MAX, F_TUPLE(
     F_CONST(KIND_ANSWER),
@@ -164,6 +168,14 @@ static const struct codec waiting_codec = CODEC(provision_job, PROVISION_RECORD_
         F_LIST(provision_job, turn.request.at.on, turn.request.at.n, F_TUPLE(
             F_BYTES(provision_job, turn.request.at.on[0].host),
             F_UINT(provision_job, turn.request.at.on[0].nodes, PROVISION_GUESTS)))),
+    F_ADDED(
+        F_ANY(provision_job, turn.job.serial),
+        F_UINT(provision_job, turn.job.run_time_s, TURN_RUN_TIME_MAX),
+        F_BOOL(provision_job, turn.has_own_estimate),
+        F_BOOL(provision_job, turn.overlaps),
+        F_BOOL(provision_job, turn.has_overlapped),
+        F_ANY(provision_job, turn.request.numbers),
+        F_WHEN(provision_job, kind, IS(PROVISION_MAKE), F_TEXT(provision_job, turn.nodes_in))),
     F_LATER));
 /* clang-format on */
 
@@ -190,7 +202,8 @@ int provision_question_encode(const struct provision_question *q, uint8_t *out, 
 int provision_question_decode(struct provision_question *q, const uint8_t *data, size_t len)
 {
     if (codec_decode(&question_codec, q, data, len) ||
-        (q->ask == PROVISION_ASK_SET && q->want == 0) || (q->save && q->want != WANT_STOP))
+        (q->ask == PROVISION_ASK_SET && q->want == 0) || (q->save && q->want != WANT_STOP) ||
+        (q->node_job.serial && !q->node_job.run_time_s))
         return VI_EPROTO;
     if (q->ask == PROVISION_ASK_LEASE ||
         q->ask == PROVISION_ASK_MAKE) { /* its other fields must agree with the description */

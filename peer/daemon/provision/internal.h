@@ -85,7 +85,10 @@ int provision_set_run_time(void *arg, const struct vi_id *env, uint32_t seconds,
                            size_t cap);
 void provision_wish(void *daemon, const struct vi_id *env, const struct turn_request *r,
                     const char *domain);
-void provision_verdict(void *daemon, const struct vi_id *env, struct provision_verdict *out);
+void provision_verdict(void *daemon, const struct vi_id *env, uint32_t serial,
+                       struct provision_verdict *out);
+bool provision_knows_serials(void *daemon, const struct vi_id *env);
+void provision_job_changed(void *daemon);
 vi_time provision_wall(void *daemon);
 void provision_terms(void *daemon, const struct vi_id *env, struct provision_terms *out);
 bool provision_may_leave(void *daemon, const struct vi_id *guest, uint32_t *disk_mib);

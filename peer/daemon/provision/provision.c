@@ -254,6 +254,8 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .is_job = provision_is_job,
                                        .wish = provision_wish,
                                        .verdict = provision_verdict,
+                                       .knows_serials = provision_knows_serials,
+                                       .job_changed = provision_job_changed,
                                        .wall = provision_wall,
                                        .terms = provision_terms,
                                        .may_leave = provision_may_leave,

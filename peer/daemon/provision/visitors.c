@@ -179,7 +179,7 @@ static const char *method_of(const struct provision_question *q)
         return "env.look";
     if (q->ask <= PROVISION_ASK_DROP || q->ask == PROVISION_ASK_INVITE)
         return "env.make";
-    if (q->ask == PROVISION_ASK_SEND)
+    if (q->ask == PROVISION_ASK_SEND || q->ask == PROVISION_ASK_ASSIGN)
         return "env.start";
     if (q->ask != PROVISION_ASK_SET)
         return "";

@@ -36,6 +36,10 @@ void queue_save(struct daemon *d, const struct vi_id *guest, bool on);
 /* Returns 0 if the migration has begun. */
 int queue_migrate(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer);
 
+/* history.c: for TURNS_FX_NOTE and TURNS_FX_ENDED */
+void queue_note_parking(struct daemon *d, const struct turns_effect *fx);
+void queue_note_end(struct daemon *d, const struct turns_effect *fx);
+
 /* times.c */
 void queue_load_times(struct daemon *d);
 void queue_store_times(struct daemon *d, vi_time now);

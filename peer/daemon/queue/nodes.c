@@ -1,6 +1,7 @@
 /* This host's guests as the core of turns sees them, and what it does to the nodes of jobs. */
 #include "peer/daemon/queue/internal.h"
 
+#include "peer/base/amount.h"
 #include "peer/base/log.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/visitors.h"
@@ -28,10 +29,20 @@ static bool is_like_head(const struct daemon *d, const struct env *e, const stru
     return made ? made->is.head : grant_node_number(e->def.name, g->name) <= 0;
 }
 
+uint32_t queue_serial_of(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct kept_guest *made = keeper_kept(d->keeper, guest, ORIGIN_MADE);
+
+    return made && !made->is.head ? made->node_job.serial : 0;
+}
+
 bool queue_places(struct daemon *d, const struct hv_guest *g, const struct env *e)
 {
-    return is_of_job(d, e, &g->uuid) && !is_like_head(d, e, g) && !e->n_rules &&
-           queue_here(d, &e->def.id).has_turn;
+    if (!is_of_job(d, e, &g->uuid) || is_like_head(d, e, g) || e->n_rules)
+        return false;
+
+    const struct vi_id job = turn_job_id(&e->def.id, queue_serial_of(d, &g->uuid));
+    return queue_here(d, &job).has_turn;
 }
 
 uint32_t queue_drain_cap(struct daemon *d, const struct vi_id *guest)
@@ -114,6 +125,17 @@ static void describe_saving(struct daemon *d, const struct found_guest *g, struc
     out->restore_s = seconds_for(out->kb, host_saving(d)->restore_kb_s);
 }
 
+static void describe_job(const struct kept_guest *g, struct turn_guest *out)
+{
+    if (!g || g->is.origin != ORIGIN_MADE || g->is.head)
+        return;
+
+    out->number = g->is.number;
+    out->serial = g->node_job.serial;
+    out->run_time_s = (uint32_t)vi_lesser(g->node_job.run_time_s, TURN_RUN_TIME_MAX);
+    out->has_new_turn = g->turn_came_at && daemon_now() - g->turn_came_at < NEW_FOR_MS * VI_MSEC;
+}
+
 /* Returns whether the queue has saved the guest, or is saving it, or has ordered it back. */
 static bool is_saved_by_queue(const struct guest_record *g)
 {
@@ -144,6 +166,7 @@ static bool describe_saved(struct daemon *d, const struct found_guest *g, struct
     out->is_movable =
         out->is_held && !g->listed && !handover_off_obstacle(d, is) && queue_is_free_to_go(d, g);
     describe_saving(d, g, out);
+    describe_job(g->kept, out);
     return out->is_of_job || out->is_held;
 }
 
@@ -162,8 +185,10 @@ static bool describe(struct daemon *d, const struct found_guest *g, struct turn_
     out->is_head = out->is_of_job && is_like_head(d, e, g->listed);
     out->is_migrating = host_is_moving(d, &g->uuid);
     describe_running(d, g, out);
-    if (out->is_of_job)
+    if (out->is_of_job) {
         describe_saving(d, g, out);
+        describe_job(g->kept, out);
+    }
     return true;
 }
 

@@ -1,5 +1,5 @@
 /* Drives the core of jobs' turns: answers its questions about environments and hosts, passes its
- * messages on, and tells people when a job is parked. */
+ * messages on, and carries its effects out. */
 #include "peer/daemon/queue/internal.h"
 
 #include <math.h>
@@ -81,6 +81,11 @@ static struct turns_config configured(struct daemon *d)
         .no_return = d->cfg.no_return * VI_SEC};
 }
 
+static bool divides(const struct daemon *d, const struct vi_id *env)
+{
+    return turns_divides(d->queue->core, env);
+}
+
 /* ---- life ---- */
 
 int queue_open(struct daemon *d, rpc_forward *forward, char *why, size_t cap)
@@ -93,7 +98,7 @@ int queue_open(struct daemon *d, rpc_forward *forward, char *why, size_t cap)
 
     d->queue->forward = forward;
     queue_load_times(d);
-    envmove_use_turns(d, queue_planned);
+    envmove_use_turns(d, queue_planned, divides);
     return 0;
 }
 
@@ -125,11 +130,6 @@ void queue_guests_listed(struct daemon *d)
         d->queue->has_new_list = true;
 }
 
-static void stayed(struct daemon *d, const struct vi_id *env)
-{
-    step(d, (struct turns_event){TURNS_EV_STAYED, .env = *env});
-}
-
 /* Returns whether the core has ordered this migration, and forgets that. */
 static bool take_sent(struct queue *q, const struct vi_id *guest)
 {
@@ -153,7 +153,8 @@ void queue_moved(struct daemon *d, const struct vi_id *guest, const struct vi_id
 
     if (was_ordered && !passes && err != VI_EAGAIN && err != VI_ECANCELED)
         places_exclude(d, guest, peer, PLACE_FAILED, "");
-    stayed(d, &e->def.id);
+    step(d, (struct turns_event){TURNS_EV_STAYED, .env = e->def.id,
+                                 .serial = queue_serial_of(d, guest)});
 }
 
 int queue_message(struct daemon *d, const struct vi_id *from, const uint8_t *data, size_t len)
@@ -168,23 +169,6 @@ void queue_wish(struct daemon *d, const struct vi_id *env, const struct turn_req
 }
 
 /* ---- effects ---- */
-
-static void note(struct daemon *d, const struct turns_effect *fx)
-{
-    const struct env *e = envs_by_id(d, &fx->env), *other = envs_by_id(d, &fx->peer);
-    struct event *ev;
-    if (!e)
-        return;
-
-    if (fx->on)
-        ev = daemon_event(d, EVENT_OF_TURN, e->def.name, "job %s is parked for %s", e->def.name,
-                          other ? other->def.name : "another job");
-    else
-        ev = daemon_event(d, EVENT_OF_TURN, e->def.name, "job %s runs again", e->def.name);
-    event_word(ev, "change", fx->on ? "parked" : "resumed");
-    event_word(ev, "for", fx->on && other ? other->def.name : NULL);
-    daemon_history(d, ev);
-}
 
 static void migrate(struct daemon *d, const struct turns_effect *fx)
 {
@@ -203,7 +187,8 @@ static void perform(struct daemon *d, const struct turns_effect *fx)
     case TURNS_FX_MIGRATE: migrate(d, fx); break;
     case TURNS_FX_SAVE: queue_save(d, &fx->guest, fx->on); break;
     case TURNS_FX_LEAVE: envmove_take_turn(d, &fx->env, &fx->peer); break;
-    case TURNS_FX_NOTE: note(d, fx); break;
+    case TURNS_FX_NOTE: queue_note_parking(d, fx); break;
+    case TURNS_FX_ENDED: queue_note_end(d, fx); break;
     }
 }
 
@@ -253,9 +238,9 @@ vi_time queue_deadline(const struct daemon *d)
 
 /* ---- what other folders ask ---- */
 
-void queue_verdict(struct daemon *d, const struct vi_id *env, struct turn_verdict *out)
+void queue_verdict(struct daemon *d, const struct vi_id *job, struct turn_verdict *out)
 {
-    turns_verdict(d->queue->core, daemon_now(), env, out);
+    turns_verdict(d->queue->core, daemon_now(), job, out);
 }
 
 int queue_planned(const struct daemon *d, const struct vi_id *env, struct vi_id out[TURN_NODES])
@@ -263,7 +248,7 @@ int queue_planned(const struct daemon *d, const struct vi_id *env, struct vi_id 
     return turns_planned(d->queue->core, env, out);
 }
 
-struct turn_here queue_here(const struct daemon *d, const struct vi_id *env)
+struct turn_here queue_here(const struct daemon *d, const struct vi_id *job)
 {
-    return turns_here(d->queue->core, env);
+    return turns_here(d->queue->core, job);
 }

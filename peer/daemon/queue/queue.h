@@ -3,6 +3,7 @@
 #ifndef PEER_QUEUE_QUEUE_H
 #define PEER_QUEUE_QUEUE_H
 
+#include "peer/common/config/node_list.h"
 #include "peer/daemon/envmove/envmove.h"
 #include "policy/turns/turns.h"
 
@@ -24,11 +25,13 @@ int queue_message(struct daemon *d, const struct vi_id *from, const uint8_t *dat
 
 /* These are as in policy/turns/turns.h. */
 void queue_wish(struct daemon *d, const struct vi_id *env, const struct turn_request *r);
-void queue_verdict(struct daemon *d, const struct vi_id *env, struct turn_verdict *out);
+void queue_verdict(struct daemon *d, const struct vi_id *job, struct turn_verdict *out);
 int queue_planned(const struct daemon *d, const struct vi_id *env, struct vi_id out[TURN_NODES]);
-struct turn_here queue_here(const struct daemon *d, const struct vi_id *env);
+struct turn_here queue_here(const struct daemon *d, const struct vi_id *job);
 
 /* nodes.c */
+/* Returns the serial of the job to which a node on this host belongs. */
+uint32_t queue_serial_of(const struct daemon *d, const struct vi_id *guest);
 /* Does the queue choose this guest's host, so that the policy must leave it where it is? */
 bool queue_places(struct daemon *d, const struct hv_guest *g, const struct env *e);
 /* A job may be parked at any time, so a drain need not slow its node in steps. Returns the node's
@@ -38,6 +41,12 @@ uint32_t queue_drain_cap(struct daemon *d, const struct vi_id *guest);
 bool queue_is_free_to_go(struct daemon *d, const struct found_guest *g);
 
 /* reasons.c */
+/* Writes a job's name for people: its environment's, and with a serial also its nodes, as in
+ * "physics[1-4]". Returns out. */
+#define QUEUE_LABEL (ENV_NAME_MAX + NODE_LIST_RANGES + 2)
+const char *queue_label(const struct env *e, uint32_t serial, uint64_t numbers,
+                        char out[QUEUE_LABEL]);
+#define QUEUE_LABEL_OF(e, serial, numbers) queue_label(e, serial, numbers, (char[QUEUE_LABEL]){""})
 /* For people, such as "other jobs have the CPUs". */
 const char *queue_why(enum turn_why why);
 /* The same with the filter's reason, if there is one. The text is valid until the next call. */
@@ -45,5 +54,9 @@ const char *queue_verdict_text(const struct turn_verdict *v);
 
 /* rpc.c */
 void queue_do_list(struct daemon *d, struct rpc_call *call);
+/* Writes a row of that method's result, unless its environment is gone. why: NULL, or the reason
+ * that takes the place of the row's own. */
+void queue_write_row(struct daemon *d, struct vi_writer *w, const struct turn_row *row,
+                     const char *why);
 
 #endif

@@ -7,6 +7,26 @@
 
 #define SAY(...) vi_text_add(out, QUEUE_REASON, __VA_ARGS__)
 
+const char *queue_label(const struct env *e, uint32_t serial, uint64_t numbers,
+                        char out[QUEUE_LABEL])
+{
+    char nodes[NODE_LIST_RANGES];
+
+    out[0] = '\0';
+    (void)vi_text_add(out, QUEUE_LABEL, "%s", e->def.name);
+    if (serial && numbers)
+        (void)vi_text_add(out, QUEUE_LABEL, "[%s]", node_list_ranges(numbers, nodes));
+    return out;
+}
+
+/* Returns what to call a job of `its` environment that is in the way of a row's. */
+static const char *name_of_other(const struct turn_row *row, const struct env *its, bool names)
+{
+    if (vi_id_equal(&its->def.id, &row->env))
+        return "another job of its environment";
+    return names ? its->def.name : "another job";
+}
+
 const char *queue_why(enum turn_why why)
 {
     static const char *const texts[TURN_WHYS] = {
@@ -29,7 +49,11 @@ const char *queue_why(enum turn_why why)
         [TURN_WHY_WASTE] = "it would park a wider job, and leave most of its CPUs idle",
         [TURN_WHY_REFUSED] = "it has no place here, and another domain has refused its nodes",
         [TURN_WHY_IDLE] = "its nodes were idle, and another job needed their memory",
-        [TURN_WHY_ASKER] = "the host on which it was ordered doesn't answer"};
+        [TURN_WHY_ASKER] = "the host on which it was ordered doesn't answer",
+        [TURN_WHY_OVERLAP] = "another job has some of its nodes",
+        [TURN_WHY_JOINS] = "it joins the job that has its nodes, and that doesn't run just now",
+        [TURN_WHY_JOINED] = "it is joining the job that has its nodes",
+        [TURN_WHY_UNCLAIMED] = "it is taking its idle nodes over"};
 
     return texts[why];
 }
@@ -72,13 +96,12 @@ static void say_what_is_in_the_way(struct daemon *d, const struct turn_row *row,
     const struct env *has_memory = envs_by_id(d, &row->waits_for);
 
     if (has_memory)
-        SAY("%s%s has the memory, and isn't saved, since %s",
-            names ? has_memory->def.name : "another job",
+        SAY("%s%s has the memory, and isn't saved, since %s", name_of_other(row, has_memory, names),
             row->waits_for_idle ? ", which is idle," : "", why_unsaved(row->unsaved));
     else if (has_cpus && row->why == TURN_WHY_LENDER)
-        SAY("%s has its CPUs, since %s", has_cpus->def.name, queue_why(row->why));
+        SAY("%s has its CPUs, since %s", name_of_other(row, has_cpus, names), queue_why(row->why));
     else if (has_cpus)
-        SAY("%s has its CPUs", has_cpus->def.name);
+        SAY("%s has its CPUs", name_of_other(row, has_cpus, names));
     else if (row->state == TURN_SAVED && row->why == TURN_WHY_MEMORY)
         SAY("other guests have its memory");
     else
@@ -95,7 +118,7 @@ void queue_explain(struct daemon *d, const struct turn_row *row, bool names, cha
 {
     out[0] = '\0';
     if (row->state == TURN_RUNS && row->why)
-        SAY("a further start waits, since ");
+        SAY("its other nodes wait, since ");
     if (row->state >= TURN_PARKED || row->why)
         say_what_is_in_the_way(d, row, names, out);
     if (row->lost_nodes)
@@ -114,7 +137,8 @@ void queue_warn(struct daemon *d)
             continue;
 
         queue_explain(d, &row, true, why);
-        daemon_warn(d, WARN_QUEUE, "job %s waits for nothing that will end: %s", e->def.name, why);
+        daemon_warn(d, WARN_QUEUE, "job %s waits for nothing that will end: %s",
+                    QUEUE_LABEL_OF(e, row.serial, row.numbers), why);
         return;
     }
     daemon_warn(d, WARN_QUEUE, NULL);

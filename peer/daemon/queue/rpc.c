@@ -18,17 +18,25 @@ static void write_why(struct daemon *d, struct vi_writer *w, const struct turn_r
         put_text(w, "why_without_names", without_names);
 }
 
-static void write_job(struct daemon *d, struct vi_writer *w, const struct env *e,
-                      const struct turn_row *row)
+void queue_write_row(struct daemon *d, struct vi_writer *w, const struct turn_row *row,
+                     const char *why)
 {
     static const char *const states[TURN_STATES] = {
         [TURN_RUNS] = "running",  [TURN_STARTS] = "starting", [TURN_MOVES] = "migrating",
         [TURN_PARKED] = "parked", [TURN_WAITS] = "waiting",   [TURN_SAVED] = "saved"};
     const struct federation_domain *away = federation_find_key(d, &row->domain);
+    const struct vi_id job = turn_job_id(&row->env, row->serial);
+    const struct env *e = envs_by_id(d, &row->env);
+    char nodes[NODE_LIST_RANGES];
+    if (!e)
+        return;
 
     vi_open_map(w);
     put_text(w, "name", e->def.name);
     put_id(w, "id", &e->def.id);
+    put_id(w, "job", &job);
+    put_text(w, "label", QUEUE_LABEL_OF(e, row->serial, row->numbers));
+    put_text_if_any(w, "node_list", node_list_ranges(row->numbers, nodes));
     put_text_if_any(w, "home_domain", envs_is_foreign(d, e) ? e->def.home : NULL);
     put_text(w, "state", states[row->state]);
     put_text(w, "domain", away ? away->trust.with.domain : d->me.cert.domain);
@@ -36,14 +44,17 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct env *e
     put_uint(w, "nodes", row->nodes);
     put_uint(w, "vcpus", row->vcpus);
     put_uint(w, "hosts", row->hosts);
-    put_uint(w, "run_time_s", e->migration.run_time_s);
+    put_uint(w, "run_time_s", row->run_time_s ? row->run_time_s : e->migration.run_time_s);
     put_uint(w, "used_s", row->used_s);
     put_uint(w, "waited_s", row->waited_s);
     if (row->until_s)
         put_uint(w, "until_s", row->until_s);
     if (row->lost_nodes)
         put_uint(w, "lost_nodes", row->lost_nodes);
-    write_why(d, w, row);
+    if (why)
+        put_text(w, "why", why);
+    else
+        write_why(d, w, row);
     vi_close(w);
 }
 
@@ -67,12 +78,8 @@ static void write_queue(struct daemon *d, struct rpc_call *call)
     put_uint(w, "hosts_left_out", turns_hosts_left_out(d->queue->core));
     write_hosts_without_parking(d, w);
     put_array(w, "jobs");
-    for (unsigned pos = 0; turns_next_row(d->queue->core, &pos, &row);) {
-        const struct env *e = envs_by_id(d, &row.env);
-
-        if (e)
-            write_job(d, w, e, &row);
-    }
+    for (unsigned pos = 0; turns_next_row(d->queue->core, &pos, &row);)
+        queue_write_row(d, w, &row, NULL);
     vi_close(w);
     rpc_end(call);
 }

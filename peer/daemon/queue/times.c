@@ -16,7 +16,9 @@ static const struct codec queue_times_codec = CODEC(queue_times, STORE_RECORD_MA
     F_LIST(queue_times, job, n, F_TUPLE(
         F_BYTES(queue_times, job[0].env),
         F_CLAMPED(queue_times, job[0].used_s, TURN_RUN_TIME_MAX),
-        F_CLAMPED(queue_times, job[0].waited_s, TURN_RUN_TIME_MAX))),
+        F_CLAMPED(queue_times, job[0].waited_s, TURN_RUN_TIME_MAX),
+        F_CLAMPED(queue_times, job[0].parked_s, TURN_RUN_TIME_MAX),
+        F_ANY(queue_times, job[0].serial))),
     F_LATER));
 /* clang-format on */
 

@@ -12,9 +12,9 @@ function hostsOf(id, spans) {
 }
 
 function queued(j, spans) {
-  const hosts = hostsOf(j.id, spans.filter((s) => s.lasts && !s.domain));
+  const hosts = hostsOf(j.job ?? j.id, spans.filter((s) => s.lasts && !s.domain));
   return {
-    key: `${j.id} ${j.name}`, name: j.name, state: j.state,
+    key: `${j.job ?? j.id} ${j.label ?? j.name}`, name: j.label ?? j.name, state: j.state,
     text: ` is ${j.state}${j.until_s ? ` for about ${span(j.until_s)} more` : ""}${j.why ? `: ${j.why}` : ""}.`,
     note: `${many(j.vcpus, "vCPU")} ${hosts ? `on ${hosts}` : `in ${j.domain}`}. It has used ${span(j.used_s)} of ${span(j.run_time_s)}, and waited ${span(j.waited_s)}.`,
   };
@@ -62,7 +62,7 @@ export function showJobs(model, fold) {
   $("queue").hidden = $("to-queue").hidden = !jobs.length && !turns.spans.length;
   if ($("queue").hidden) return;
 
-  const spans = turns.spans.filter((s) => s.to > at - seconds), inQueue = new Set(jobs.map((j) => j.id));
+  const spans = turns.spans.filter((s) => s.to > at - seconds), inQueue = new Set(jobs.map((j) => j.job ?? j.id));
   const past = turns.use.jobs.filter((j) => j.period === period && !inQueue.has(j.id)).sort((a, b) => b.last - a.last);
   for (const b of document.querySelectorAll("[data-period]")) b.setAttribute("aria-pressed", b.dataset.period === period);
   $("no-turns").hidden = spans.length > 0;

@@ -161,19 +161,27 @@ function hostsOf(answer, stalled) {
     .sort(byName);
 }
 
+// Returns whether a job's list, like "1-4,7", has the node of that name. A guest without a number may be in any job.
+function isListed(name, list) {
+  const number = Number(name.match(/-(\d+)$/)?.[1]);
+  return !list || !number || list.split(",").map((range) => range.split("-").map(Number)).some(([first, last = first]) => number >= first && number <= last);
+}
+
 function guestsOf(answer, listed, hosts) {
   const named = new Map(hosts.map((h) => [h.name, h]));
   const isAbsent = (m) => m.why === "is absent" && named.get(m.host)?.state !== "unheard";
   const absent = new Set(answer.roster?.missing.filter(isAbsent).map((m) => m.host));
   const parked = new Set(answer.news?.hosts.flatMap((h) => h.parked ?? []));
-  const jobs = new Map(answer.queue?.jobs.map((j) => [j.name, j]));
+  const jobs = answer.queue?.jobs ?? [], withJobs = new Set(jobs.map((j) => j.name));
+  const parkedJobs = jobs.filter((j) => j.state === "parked");
+  const parkedJobOf = (g) => parkedJobs.find((j) => j.name === g.environment && isListed(g.name, j.node_list));
   return listed
     .map((g) => ({
       ...g,
       absent: absent.has(g.host),
-      isOfJob: jobs.has(g.environment),
-      parked: parked.has(g.uuid) || (g.domain && jobs.get(g.environment)?.state === "parked"),
-      parkedFor: jobs.get(g.environment)?.parked_for,
+      isOfJob: withJobs.has(g.environment),
+      parked: parked.has(g.uuid) || (g.domain && Boolean(parkedJobOf(g))),
+      parkedFor: parkedJobOf(g)?.parked_for,
       details: g.state === "off" ? null : days.get(named.get(g.host)?.id)?.guests.get(g.uuid),
     }))
     .sort(byName);
@@ -306,7 +314,7 @@ function ofJobs({ queue, parts }, add) {
   const isStuck = (j) => (j.state === "waiting" || j.state === "parked") && !j.until_s && !j.parked_for && j.waited_s >= STUCK_AFTER;
   const stuck = queue?.jobs.filter(isStuck) ?? [];
   for (const why of new Set(stuck.map((j) => j.why))) {
-    const its = stuck.filter((j) => j.why === why).map((j) => j.name);
+    const its = stuck.filter((j) => j.why === why).map((j) => j.label ?? j.name);
     add("warn", names(its), `${its.length > 1 ? "wait" : "waits"} with no end in sight: ${why}.`, "`violin queue`");
   }
   if (queue?.complete === false && !parts.queue.late)

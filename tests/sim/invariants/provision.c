@@ -100,6 +100,13 @@ static bool works(const struct provision_job *j)
     return j->used && j->phase != JOB_OVER && j->phase != JOB_DROPPING;
 }
 
+/* The queue orders the two, or one of them waits while the other works. */
+static bool take_turns(const struct provision *m, const struct provision_job *earlier,
+                       const struct provision_job *j)
+{
+    return earlier->turn.tries || provision_is_queued_with(m, earlier, j->kind, &j->nodes);
+}
+
 static const char *job_broken(const struct provision *m, const struct provision_job *j)
 {
     if (unwritten(j))
@@ -114,7 +121,7 @@ static const char *job_broken(const struct provision *m, const struct provision_
         return "a job asks more hosts at once than it may";
     for (const struct provision_job *o = m->jobs; works(j) && o != j; o = o->next)
         if (works(o) && vi_id_equal(&o->env, &j->env) &&
-            !provision_goes_beside(o, j->kind, &j->nodes))
+            !provision_goes_beside(o, j->kind, &j->nodes) && !take_turns(m, o, j))
             return "an environment has two jobs";
     return NULL;
 }

@@ -273,7 +273,8 @@ static void perform(struct vn_host *h, const struct turns_effect *fx)
         pw_hold(h->v->pw, g, fx->on);
         h->guests_changed = true;
         break;
-    case TURNS_FX_NOTE: break;
+    case TURNS_FX_NOTE:
+    case TURNS_FX_ENDED: break;
     }
 }
 

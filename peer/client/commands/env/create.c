@@ -442,9 +442,10 @@ static const struct cli_option create_options[] = {
              "Never run two of the guests on one host, now and later; at most 16 guests."),
     {0}};
 static const struct cli_option start_options[] = {
-    CLI_VALUE("run-time", 0, "TIME", run_time,
-              "First set its `run-time`, like 20m or 02:00:00, which stays. With 0, it is no job "
-              "any more."),
+    CLI_VALUE(
+        "run-time", 0, "TIME", run_time,
+        "How long this job needs, like 20m or 02:00:00. It becomes the environment's `run-time` if "
+        "that has none, or if all nodes start. With 0, no node takes turns any more."),
     {0}};
 static const struct cli_option stop_options[] = {
     CLI_FLAG("force", 'F', force,

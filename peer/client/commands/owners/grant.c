@@ -12,6 +12,8 @@ const struct cli_field cli_grant_fields[] = {
     {"grant.keys", "keys", CLI_TEXT},
     {"grant.start_keys", "start keys", CLI_TEXT},
     {"grant.max_running_vcpus", "running vCPUs", CLI_COUNT},
+    {"grant.run_time_s", "run time", CLI_SECONDS},
+    {"grant.max_run_time_s", "  at most", CLI_SECONDS},
     {"grant.max_guests", "nodes at most", CLI_COUNT},
     {"grant.max_mib", "  memory of each", CLI_MIB},
     {"grant.max_vcpus", "  vCPUs of each", CLI_COUNT},
@@ -88,7 +90,9 @@ static int do_grant(struct cli_client *c, struct args *a)
     char user_data[ENVFILE_USER_DATA + 1] = "", include[CLI_TEXT_MAX] = "";
     int rebuild = a->rebuild ? config_yes(a->rebuild) : 0;
     msgpack_object r;
-    if (!read_end(a->deadline, &until))
+    struct envfile usual, longest;
+    if (!read_end(a->deadline, &until) || !cli_env_run_time(&usual, a) ||
+        !cli_env_run_time(&longest, &(struct args){.run_time = a->max_run_time}))
         return CLI_USAGE;
     if (rebuild < 0)
         return cli_usage("`%s` is not allowed for `--rebuild`: use `yes` or `no`", a->rebuild);
@@ -109,6 +113,7 @@ static int do_grant(struct cli_client *c, struct args *a)
         P_TEXT_IF(user_data[0], "user_data", user_data),
         P_TEXT_IF(starting[0], "start_keys", starting),
         cli_number_param(&n, "max_running_vcpus", "`--max-running-vcpus`", a->running_vcpus, 0),
+        P_RUN_TIME(&usual), P_NUMBER_IF(a->max_run_time, "max_run_time_s", longest.run_time_s),
         P_NUMBER_IF(a->keep_guests, "keep_guests", 1));
     int err = n.is_wrong ? CLI_USAGE : cli_order(c, a, "env.grant", p, &r);
     if (err)
@@ -160,6 +165,12 @@ static const struct cli_option grant_options[] = {
     CLI_VALUE("max-running-vcpus", 0, "N", running_vcpus,
               "The most vCPUs that may run beside the head. A lower limit stops nothing, but holds "
               "starts back. 0 means no limit."),
+    CLI_VALUE("run-time", 0, "TIME", run_time,
+              "The run time of the owner's starts that name none, so that they all take turns. 0 "
+              "means none."),
+    CLI_VALUE("max-run-time", 0, "TIME", max_run_time,
+              "The longest run time that the owner may name. All starts then take turns. 0 means "
+              "no limit."),
     CLI_VALUE("max-guests", 0, "N", guests,
               "The most guests beside the head; the default is their present number."),
     CLI_VALUE("max-memory", 0, "MIB", max_memory,

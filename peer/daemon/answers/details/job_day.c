@@ -14,7 +14,7 @@ struct job_page {
 
 /* clang-format off */
 static const struct codec span_codec = CODEC(job_span, CODEC_UNBOUNDED, F_TUPLE(
-    F_BYTES(job_span, env),
+    F_BYTES(job_span, job),
     F_UINT(job_span, state, SPAN_STATES - 1),
     F_ANY(job_span, vcpus),
     F_ANY(job_span, shares),
@@ -33,7 +33,7 @@ static const struct codec page_codec = CODEC(job_page, JOB_PAGE_BYTES, F_TUPLE(
 static int by_job_and_state(const void *a, const void *b)
 {
     const struct job_span *x = a, *y = b;
-    int order = vi_id_compare(&x->env, &y->env);
+    int order = vi_id_compare(&x->job, &y->job);
 
     if (!order)
         order = (int)x->state - (int)y->state;
@@ -74,10 +74,13 @@ static void extend(struct job_day *day, struct job_span *s, uint32_t now, struct
     s->is_open = same && same->vcpus == s->vcpus && same->shares == s->shares &&
                  !strcmp(same->group, s->group);
     day->grown_pages |= page_bit(day, s);
-    if (s->is_open)
+    if (s->is_open) {
         same->is_open = true;
-    else
+        /* A host may hear only now of the job's other nodes. */
+        memcpy(s->name, same->name, sizeof s->name);
+    } else {
         day->changed_pages |= page_bit(day, s);
+    }
 }
 
 /* Returns a free entry, or that of the span which has ended first. NULL: all are open. */

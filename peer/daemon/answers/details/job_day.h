@@ -17,7 +17,7 @@
 enum job_span_state { SPAN_RUNNING, SPAN_PARKED, SPAN_SAVED, SPAN_WAITING, SPAN_STATES };
 
 struct job_span {
-    struct vi_id env;
+    struct vi_id job;
     enum job_span_state state;
     uint32_t vcpus, shares;
     uint32_t from, to; /* seconds since 1970; 0: this entry is free */

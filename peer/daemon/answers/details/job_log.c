@@ -79,7 +79,14 @@ static const char *group_of(const struct daemon *d, const struct env *e)
     return e->grant.owner[0] ? e->grant.owner : e->def.name;
 }
 
-static void add(struct sample *to, const struct env *e, enum job_span_state state, uint32_t vcpus,
+/* What a span is about. */
+struct job {
+    const struct env *env;
+    struct vi_id id;
+    const char *label;
+};
+
+static void add(struct sample *to, const struct job *job, enum job_span_state state, uint32_t vcpus,
                 const char *domain)
 {
     if (to->n == JOB_SPANS)
@@ -87,9 +94,9 @@ static void add(struct sample *to, const struct env *e, enum job_span_state stat
 
     struct job_span *s = &to->span[to->n++];
     *s = (struct job_span){
-        .env = e->def.id, .state = state, .vcpus = vcpus, .shares = e->def.shares};
-    snprintf(s->name, sizeof s->name, "%s", e->def.name);
-    snprintf(s->group, sizeof s->group, "%s", group_of(to->d, e));
+        .job = job->id, .state = state, .vcpus = vcpus, .shares = job->env->def.shares};
+    snprintf(s->name, sizeof s->name, "%.*s", JOB_NAME - 1, job->label);
+    snprintf(s->group, sizeof s->group, "%s", group_of(to->d, job->env));
     snprintf(s->domain, sizeof s->domain, "%s", domain);
 }
 
@@ -110,33 +117,40 @@ static void add_guest(struct sample *to, const struct found_guest *g)
     if (!e || !e->migration.run_time_s || !is_node(e, g))
         return;
 
+    const uint32_t serial = queue_serial_of(to->d, &g->uuid);
+    struct job job = {e, .id = turn_job_id(&e->def.id, serial)};
+    const struct turn_here here = queue_here(to->d, &job.id);
+
+    job.label = QUEUE_LABEL_OF(e, serial, here.numbers);
     if (is_saved)
-        add(to, e, SPAN_SAVED, 0, "");
+        add(to, &job, SPAN_SAVED, 0, "");
     else if (listed->parked)
-        add(to, e, SPAN_PARKED, listed->vcpus, "");
-    else if (queue_here(to->d, &e->def.id).has_turn) /* idle nodes have left the queue */
-        add(to, e, SPAN_RUNNING, listed->vcpus, "");
+        add(to, &job, SPAN_PARKED, listed->vcpus, "");
+    else if (here.has_turn) /* idle nodes have left the queue */
+        add(to, &job, SPAN_RUNNING, listed->vcpus, "");
 }
 
 static void add_row(struct sample *to, struct vi_reader row)
 {
-    char text[JOB_NAME], domain[JOB_NAME];
+    char text[JOB_NAME], domain[JOB_NAME], label[QUEUE_LABEL];
     struct vi_id id;
     bool has_id = !vi_id_parse(&id, vi_field_text(row, "id", text, sizeof text));
     const struct env *e = has_id ? envs_by_id(to->d, &id) : NULL;
     uint32_t vcpus = (uint32_t)vi_field_number(row, "vcpus");
-    if (!e)
+    struct job job = {e, .label = vi_field_text(row, "label", label, sizeof label)};
+    if (!e || vi_id_parse(&job.id, vi_field_text(row, "job", text, sizeof text)))
         return;
 
     vi_field_text(row, "domain", domain, sizeof domain);
     if (vi_field_is(row, "state", "waiting") || vi_field_is(row, "state", "starting"))
-        add(to, e, SPAN_WAITING, vcpus, "");
+        add(to, &job, SPAN_WAITING, vcpus, "");
     else if (!strcmp(domain, to->d->me.cert.domain))
         return; /* its hosts record it */
     else if (vi_field_is(row, "state", "parked"))
-        add(to, e, SPAN_PARKED, vcpus, domain);
+        add(to, &job, SPAN_PARKED, vcpus, domain);
     else
-        add(to, e, vi_field_is(row, "state", "saved") ? SPAN_SAVED : SPAN_RUNNING, vcpus, domain);
+        add(to, &job, vi_field_is(row, "state", "saved") ? SPAN_SAVED : SPAN_RUNNING, vcpus,
+            domain);
 }
 
 static void on_queue(void *sample, int err, const void *bytes, size_t len)
@@ -221,7 +235,7 @@ static void write_span(struct vi_writer *w, const struct job_span *s)
 
     vi_open_map(w);
     put_text(w, "name", s->name);
-    put_id(w, "id", &s->env);
+    put_id(w, "id", &s->job);
     put_text(w, "group", s->group);
     put_uint(w, "shares", s->shares);
     put_text(w, "state", states[s->state]);

@@ -140,9 +140,10 @@ static bool may_leave(const struct provision *m, const struct provision_job *j)
 static void follow_turn(struct provision_job *j)
 {
     const char *domain = j->turn.verdict.domain;
+    bool joins_others = j->kind == PROVISION_MAKE && j->turn.nodes_in[0];
 
     memcpy(j->away.site.domain, domain, PROVISION_DOMAIN);
-    j->away.site.kind = domain[0] ? SITE_ROOMIER : SITE_HOME;
+    j->away.site.kind = !domain[0] ? SITE_HOME : joins_others ? SITE_JOINED : SITE_ROOMIER;
     j->away.stage = domain[0] ? AWAY_CHOSEN : AWAY_NOT;
 }
 

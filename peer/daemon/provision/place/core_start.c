@@ -1,9 +1,10 @@
 /* Places the stopped nodes of a START together, as if they were new, and lets them migrate there
  * with their disks. Pure; see core.h.
  *
- * The job has found its nodes. It waits while it is held, and for its turn. Then it keeps only the
- * nodes that can migrate, chooses their hosts, and has each one sent. At last it looks again, and
- * starts the nodes wherever they are.
+ * The job has found its nodes. It waits while it is held, and for its turn. Meanwhile the queue may
+ * tell it to claim those that run idle, or to join the job that has them all. Then it keeps only
+ * the nodes that can migrate, chooses their hosts, and has each one sent. At last it looks again,
+ * and starts the nodes wherever they are.
  *
  * If another domain doesn't take them all, the job begins anew without it, which brings the others
  * back. After any other failure they stay where they are. */
@@ -13,6 +14,7 @@
 
 #include "peer/base/amount.h"
 #include "peer/base/fail.h"
+#include "peer/base/text.h"
 
 #define EACH_ITEM(j, t) for (t = (j)->item; t < (j)->item + (j)->n; t++)
 
@@ -63,34 +65,54 @@ bool provision_outlives_grant(struct provision *m, struct provision_job *j)
 /* Without `run-time`, nobody expects to wait. */
 static bool may_wait_for_grant(const struct provision *m, const struct provision_job *j)
 {
-    const struct provision_hooks *h = &m->cfg.hooks;
-    bool is_job = j->run_time.stage == RUN_TIME_ORDERED ? j->run_time.seconds > 0
-                                                        : h->is_job && h->is_job(h->arg, &j->env);
-
-    return is_job && j->start.all_vcpus <= provision_terms_of(m, j).most_vcpus;
+    return provision_takes_turns(m, j) && j->start.all_vcpus <= provision_terms_of(m, j).most_vcpus;
 }
 
-/* Two starts would choose the same CPUs. An environment has one wish at a time, and the jobs of a
- * host share its lock. */
+static bool is_rival(const struct provision_job *j, const struct provision_job *o)
+{
+    return o != j && o->used && o->phase != JOB_OVER && vi_id_equal(&o->env, &j->env);
+}
+
+/* A job has one wish at a time, and two starts without a turn would choose the same CPUs. */
 static bool is_behind_another(const struct provision *m, const struct provision_job *j)
 {
-    for (const struct provision_job *o = m->jobs; o != j; o = o->next) {
-        bool has_begun = o->phase == JOB_SETTING && o->turn.request.kind == TURN_WISH_NONE &&
-                         o->item[0].state != GUEST_STOPPED && !o->lock.held;
+    for (const struct provision_job *o = m->jobs; o != j && !j->turn.job.serial; o = o->next) {
+        bool wishes = o->turn.request.kind != TURN_WISH_NONE;
+        bool has_begun = o->phase == JOB_SETTING && o->item[0].state != GUEST_STOPPED;
 
-        if (o->used && o->kind == PROVISION_START && o->phase != JOB_OVER && !has_begun &&
-            vi_id_equal(&o->env, &j->env))
+        if (is_rival(j, o) && !o->turn.job.serial &&
+            (wishes || (o->kind == PROVISION_START && !has_begun)))
             return true;
     }
+    return false;
+}
+
+/* A stop repeats its order until it has seen the node off, and would stop it again. */
+static bool is_behind_stop(const struct provision *m, const struct provision_job *j)
+{
+    for (const struct provision_job *o = m->jobs; o; o = o->next)
+        if (is_rival(j, o) && o->kind == PROVISION_STOP &&
+            provision_set_of(&o->nodes) & j->start.numbers)
+            return true;
+    return false;
+}
+
+/* The jobs of a host share its lock, so they must not count at the same time. */
+static bool is_lock_in_use(const struct provision *m, const struct provision_job *j)
+{
+    for (const struct provision_job *o = m->jobs; o; o = o->next)
+        if (is_rival(j, o) && o->lock.n)
+            return true;
     return false;
 }
 
 bool provision_may_count(struct provision *m, vi_time now, struct provision_job *j)
 {
     bool has_lock = j->lock.held;
-    bool needs_lock =
-        j->phase == JOB_LOOKING && provision_terms_of(m, j).most_vcpus && !is_behind_another(m, j);
+    bool needs_lock = j->phase == JOB_LOOKING && provision_terms_of(m, j).most_vcpus;
 
+    if (needs_lock && !j->lock.n && is_lock_in_use(m, j))
+        return false;
     if ((has_lock || needs_lock) && !provision_lock(m, now, j))
         return false;
     if (needs_lock && !has_lock) { /* what it has counted so far may be outdated */
@@ -102,24 +124,49 @@ bool provision_may_count(struct provision *m, vi_time now, struct provision_job 
 
 bool provision_is_held(const struct provision *m, struct provision_job *j)
 {
-    if (!is_behind_another(m, j))
+    if (is_behind_stop(m, j))
+        provision_say(j->why, "some of its nodes are just being stopped");
+    else if (is_behind_another(m, j))
+        provision_say(j->why, "an earlier start of other nodes comes first");
+    else
         return may_wait_for_grant(m, j) && provision_check_vcpus(m, j, j->start.vcpus);
-
-    provision_say(j->why, "an earlier start of other nodes comes first");
     return true;
 }
 
 /* ---- what it asks for ---- */
 
-/* Returns a host with a node that runs: one at home if there is any. NULL: none runs. */
-static const struct vi_id *host_of_running(const struct provision *m, const struct provision_job *j)
+/* For a START, the census has the nodes that run. Those of other jobs may be anywhere. */
+static bool is_joined(const struct provision_job *j, unsigned number)
+{
+    return j->census.taken[number] &&
+           (!j->turn.job.serial || j->start.numbers & turn_node_bit(number));
+}
+
+const struct vi_id *provision_host_of_others(const struct provision *m,
+                                             const struct provision_job *j)
 {
     const struct vi_id *host = NULL;
 
     for (unsigned i = 1; i <= PROVISION_GUESTS; i++)
-        if (j->census.taken[i] && (!host || provision_is_abroad(m, host)))
+        if (is_joined(j, i) && (!host || provision_is_abroad(m, host)))
             host = &j->census.by[i].host;
     return host;
+}
+
+/* Returns whether a node that can't come to that domain is elsewhere. No domain can plan that. */
+static bool is_split_for_good(const struct provision *m, const struct provision_job *j, bool stays,
+                              const char *domain)
+{
+    char its[PROVISION_DOMAIN];
+
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        bool is_bound = is_off(t) ? stays : j->turn.job.serial != 0;
+
+        (void)provision_domain_is(m, &t->host, its);
+        if (!t->head && !t->done && is_bound && strcmp(its, domain) != 0)
+            return true;
+    }
+    return false;
 }
 
 static bool was_sent_there(const struct provision *m, const struct provision_terms *terms,
@@ -137,34 +184,33 @@ struct turn_request provision_start_request(const struct provision *m,
     const struct provision_hooks *h = &m->cfg.hooks;
     const struct policy_rules *rules = h->rules ? h->rules(h->arg, &j->env) : NULL;
     const struct provision_terms terms = provision_terms_of(m, j);
-    const struct vi_id *running = host_of_running(m, j), *stopped = NULL;
-    struct turn_request r = {TURN_WISH_START, .vcpus = 1, .kb = 1};
+    const struct vi_id *running = provision_host_of_others(m, j), *stopped = NULL;
+    struct turn_request r = {TURN_WISH_START, .vcpus = 1, .kb = 1, .numbers = j->start.numbers};
     const struct provision_item *t;
-    char its[PROVISION_DOMAIN];
 
     r.stays = j->start.stays || !terms.may_send || !terms.is_automatic || (rules && rules->n);
     EACH_ITEM(j, t)
     {
-        if (!provision_is_off_node(t) || r.nodes == TURN_NODES)
+        if (t->head || t->done || r.nodes == TURN_NODES)
             continue;
-        r.nodes++;
         r.vcpus = (unsigned)vi_lesser(vi_greater(r.vcpus, t->vcpus), TURN_VCPUS);
         r.kb = vi_greater(r.kb, (uint64_t)t->mib * 1024);
+        if (!is_off(t))
+            continue;
+        r.nodes++;
         r.disk_kb = vi_greater(r.disk_kb, (uint64_t)t->disk_mib * 1024);
         r.stays |= !t->may_leave;
         turn_place_add(&r.at, &t->host);
         stopped = stopped ? stopped : &t->host;
     }
-    if (!stopped)
+    if (!stopped && !(j->turn.job.serial && running))
         return (struct turn_request){.kind = TURN_WISH_NONE};
 
     domain[0] = '\0';
     if (running || r.stays || was_sent_there(m, &terms, stopped))
         (void)provision_domain_is(m, running ? running : stopped, domain);
-    (void)provision_domain_is(m, stopped, its);
-
-    bool is_split_for_good = r.stays && strcmp(its, domain) != 0; /* no domain can plan that */
-    return is_split_for_good ? (struct turn_request){.kind = TURN_WISH_NONE} : r;
+    return is_split_for_good(m, j, r.stays, domain) ? (struct turn_request){.kind = TURN_WISH_NONE}
+                                                    : r;
 }
 
 /* ---- choosing ---- */
@@ -216,11 +262,12 @@ static void count_nodes(struct provision_job *j)
 {
     struct provision_start *s = &j->start;
 
-    s->nodes = s->vcpus = s->all_vcpus = 0;
+    s->numbers = s->nodes = s->vcpus = s->all_vcpus = 0;
     for (const struct provision_item *t = j->item; t < j->item + j->n; t++) {
         s->nodes += provision_is_off_node(t);
         s->vcpus += provision_is_off_node(t) ? t->vcpus : 0;
         s->all_vcpus += t->head || t->done ? 0 : t->vcpus;
+        s->numbers |= t->done ? 0 : turn_node_bit(t->number);
     }
 }
 
@@ -238,59 +285,77 @@ static int check_grant(const struct provision *m, struct provision_job *j)
                    j->name, most, j->start.all_vcpus);
 }
 
-/* A start of which no node exists changes nothing. */
-static int give_run_time(struct provision *m, struct provision_job *j)
+/* A job starts whole or not at all. Returns its error if it has failed to find some nodes. */
+static int check_whole(const struct provision *m, struct provision_job *j)
 {
-    const struct provision_hooks *h = &m->cfg.hooks;
     bool has_node = false;
 
     for (const struct provision_item *t = j->item; t < j->item + j->n; t++)
-        has_node |= !t->has_failed;
-    if (j->run_time.stage != RUN_TIME_ORDERED || !has_node)
+        has_node |= provision_is_off_node(t);
+    if (!j->err || !provision_takes_turns(m, j))
         return 0;
 
-    j->run_time.stage = RUN_TIME_GIVEN;
-    j->run_time.former = provision_terms_of(m, j).run_time_s;
-    return h->set_run_time(h->arg, &j->env, j->run_time.seconds, j->why, sizeof j->why);
+    if (has_node)
+        (void)vi_text_add(j->why, sizeof j->why, "; a job starts whole, so no node was started");
+    return j->err;
 }
 
-void provision_undo_run_time(struct provision *m, struct provision_job *j)
+static void begin_moving(struct provision *m, vi_time now, struct provision_job *j)
 {
-    const struct provision_hooks *h = &m->cfg.hooks;
-    char why[PROVISION_WHY];
+    j->phase = JOB_MOVING;
+    j->since = now;
+    provision_start_tick(m, now, j);
+}
 
-    if (j->run_time.stage == RUN_TIME_GIVEN &&
-        provision_terms_of(m, j).run_time_s == j->run_time.seconds)
-        (void)h->set_run_time(h->arg, &j->env, j->run_time.former, why, sizeof why);
+/* Does what the queue has asked for. Returns whether the START's nodes run in the job it joins. */
+static bool follow_cue(struct provision *m, vi_time now, struct provision_job *j)
+{
+    const enum turn_why cue = j->turn.cue;
+    struct provision_item *t;
+
+    j->turn.cue = TURN_WHY_NONE;
+    j->turn.joins = cue == TURN_WHY_JOINED && !j->start.nodes;
+    if (j->turn.joins) {
+        provision_turn_end(m, j);
+    } else if (cue == TURN_WHY_UNCLAIMED) {
+        EACH_ITEM(j, t)
+        t->done |= t->head;
+        j->start.stage = START_CLAIMING;
+        begin_moving(m, now, j);
+    }
+    return j->turn.joins;
 }
 
 bool provision_may_start(struct provision *m, vi_time now, struct provision_job *j)
 {
     if (j->start.was_stopped) {
-        provision_job_over(m, j, VI_ECANCELED, "it was stopped while it waited for its turn");
+        provision_job_over(m, j, VI_ECANCELED, PROVISION_WITHDRAWN);
         return false;
     }
     if (provision_outlives_grant(m, j))
         return false;
-    if (j->start.stage == START_PLACED)
+
+    int err = check_whole(m, j);
+    if (!err && j->start.stage == START_PLACED)
         return true;
 
     count_nodes(j);
-    int err = check_grant(m, j);
-    if (err || (err = give_run_time(m, j))) {
+    if (err || (err = check_grant(m, j)) || (err = provision_choose_job(m, j))) {
         provision_job_over(m, j, err, j->why);
         return false;
     }
-    if (j->run_time.stage == RUN_TIME_ORDERED) /* it has no node, and needn't wait to fail */
+    if (j->run_time.stage == RUN_TIME_ORDERED) /* it has no node, so nothing waits */
         return true;
-    if (provision_awaits_turn(m, now, j))
+
+    bool claims = j->turn.cue == TURN_WHY_UNCLAIMED;
+    if (follow_cue(m, now, j))
+        return true;
+    if (claims || provision_awaits_turn(m, now, j))
         return false;
     if (!keep_nodes_to_place(m, j))
         return true;
 
-    j->phase = JOB_MOVING;
-    j->since = now;
-    provision_start_tick(m, now, j);
+    begin_moving(m, now, j);
     return false;
 }
 
@@ -343,6 +408,25 @@ static void send_node(struct provision *m, vi_time now, struct provision_job *j,
     t->host = q.to;
 }
 
+static void claim_node(struct provision *m, vi_time now, struct provision_job *j,
+                       struct provision_item *t)
+{
+    const struct provision_question q = {PROVISION_ASK_ASSIGN, j->id, t->uuid, j->env,
+                                         .node_job = j->turn.job};
+
+    provision_job_put(m, now, j, t, &q);
+}
+
+static void end_claim(struct provision *m, vi_time now, struct provision_job *j,
+                      const struct provision_item *failed)
+{
+    j->start.stage = START_UNPLACED;
+    if (failed)
+        provision_job_over(m, j, VI_EREFUSED, failed->why);
+    else
+        provision_order_look(now, j);
+}
+
 void provision_start_answered(vi_time now, struct provision_item *t, enum provision_state state)
 {
     t->again = now + PROVISION_SOON;
@@ -358,7 +442,7 @@ void provision_start_tick(struct provision *m, vi_time now, struct provision_job
 
     if (j->start.stage == START_UNPLACED)
         choose_hosts(m, now, j);
-    if (j->start.stage != START_MIGRATING)
+    if (j->start.stage != START_MIGRATING && j->start.stage != START_CLAIMING)
         return;
 
     EACH_ITEM(j, t)
@@ -366,7 +450,7 @@ void provision_start_tick(struct provision *m, vi_time now, struct provision_job
     EACH_ITEM(j, t)
     {
         if (!t->done && !t->token && t->again <= now && asking < PROVISION_AT_ONCE) {
-            send_node(m, now, j, t);
+            (j->start.stage == START_CLAIMING ? claim_node : send_node)(m, now, j, t);
             asking += t->token != 0;
         }
         left += !t->done;
@@ -375,11 +459,15 @@ void provision_start_tick(struct provision *m, vi_time now, struct provision_job
 
     if (left)
         return;
+    if (j->start.stage == START_CLAIMING) {
+        end_claim(m, now, j, failed);
+        return;
+    }
     if (failed) {
         begin_anew(now, j, failed->why);
         return;
     }
-    if (j->away.site.kind == SITE_ROOMIER && !host_of_running(m, j))
+    if (j->away.site.kind == SITE_ROOMIER && !provision_host_of_others(m, j))
         m->cfg.hooks.made_abroad(m->cfg.hooks.arg, &j->id, &j->env, j->away.site.domain,
                                  j->n * j->spec.vcpus);
     j->start.stage = START_PLACED;

@@ -22,7 +22,7 @@
 #define ANSWER_DUE     (5 * VI_SEC)  /* until then, a missing answer is worth no word */
 
 /* Of a wish's datagram, for the hosts of stopped nodes and for the request. */
-#define WISH_BYTES 840
+#define WISH_BYTES 810
 #define HOST_BYTES 12
 
 _Static_assert(PROVISION_GUESTS <= TURN_NODES && TURN_NODES <= PLACE_GUESTS,
@@ -30,7 +30,7 @@ _Static_assert(PROVISION_GUESTS <= TURN_NODES && TURN_NODES <= PLACE_GUESTS,
 
 /* ---- who waits ---- */
 
-/* Further nodes join those that exist, and a person's choice of a host is followed. */
+/* Returns whether the nodes take a turn. A person's choice of a host is followed at once. */
 static bool describe_making(const struct provision *m, const struct provision_job *j,
                             struct turn_request *r)
 {
@@ -41,12 +41,19 @@ static bool describe_making(const struct provision *m, const struct provision_jo
 
         r->apart =
             (unsigned)vi_greater(r->apart, policy_rule_widest_spread(&g.rules, &g.env, g.tag));
+        r->numbers |= turn_node_bit(t->number);
     }
-
-    for (unsigned i = 1; i <= PROVISION_GUESTS; i++)
-        if (j->census.taken[i])
-            return false;
     return r->nodes && !j->item[j->n - 1].fixed;
+}
+
+/* New nodes are made in the domain of those that exist, unless that has refused them. */
+static void find_domain_of_others(const struct provision *m, const struct provision_job *j,
+                                  char domain[PROVISION_DOMAIN])
+{
+    const struct vi_id *host = provision_host_of_others(m, j);
+
+    if (host && !provision_has_given_up(m, j, host))
+        (void)provision_domain_is(m, host, domain);
 }
 
 static bool is_job(const struct provision *m, const struct provision_job *j)
@@ -68,6 +75,9 @@ static void begin_waiting(struct provision *m, vi_time now, struct provision_job
         t->since_wall = m->cfg.hooks.wall(m->cfg.hooks.arg);
     }
     t->again = t->describe_at = j->since = now;
+    t->counted_vcpus = j->running_vcpus;
+    t->overlaps |= t->job.serial && j->start.all_vcpus > j->start.vcpus;
+    t->has_overlapped |= t->overlaps;
     j->phase = JOB_WAITING;
     j->err = 0;
     j->why[0] = '\0';
@@ -87,6 +97,8 @@ bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_jo
 
     if (j->kind == PROVISION_START && !is_held)
         r = provision_start_request(m, j, domain);
+    else if (j->kind == PROVISION_MAKE)
+        find_domain_of_others(m, j, domain);
     bool takes_turn = j->kind == PROVISION_MAKE ? describe_making(m, j, &r) : r.kind;
 
     if (!takes_turn || !is_job(m, j)) {
@@ -125,7 +137,7 @@ static void describe_needs(const struct provision *m, struct provision_job *j)
             g->disk_kb += j->spec.sectors[i] / 2;
     }
 
-    if (n < r->nodes) /* a restart has left a START only the largest size */
+    if (!n || n < r->nodes) /* all of a START's nodes run, or a restart has left only their size */
         r->needs.n_groups = 0;
     else if (m->cfg.hooks.request && !r->stays)
         m->cfg.hooks.request(m->cfg.hooks.arg, &j->env, nodes, n, bytes, &r->needs);
@@ -144,6 +156,8 @@ static void wish(struct provision *m, vi_time now, struct provision_job *j)
     }
     memcpy(&t->request.attempt, j->id.b, sizeof t->request.attempt);
     t->request.attempt += t->tries;
+    t->request.serial = t->job.serial;
+    t->request.run_time_s = t->job.run_time_s;
     t->request.was_refused =
         j->kind == PROVISION_MAKE ? t->tries > 1 && !t->has_returned : j->away.retries;
     t->request.waited_s = (uint32_t)((now - t->since) / VI_SEC);
@@ -156,13 +170,16 @@ void provision_turn_end(struct provision *m, struct provision_job *j)
         return;
 
     j->turn.request.kind = TURN_WISH_NONE;
+    j->turn.request.serial = j->turn.job.serial;
     j->turn.has_come = false;
     m->cfg.hooks.wish(m->cfg.hooks.arg, &j->env, &j->turn.request, "");
 }
 
 /* ---- waiting ---- */
 
-static void stop_waiting(struct provision *m, vi_time now, struct provision_job *j, bool has_come)
+/* cue: what the queue has told it to do instead of waiting, if that is why. */
+static void stop_waiting(struct provision *m, vi_time now, struct provision_job *j, bool has_come,
+                         enum turn_why cue)
 {
     j->why[0] = '\0';
     if (provision_jobs_at_work(m, true) >= PROVISION_JOBS) {
@@ -178,6 +195,7 @@ static void stop_waiting(struct provision *m, vi_time now, struct provision_job 
         j->away.retries = false;
     }
     j->turn.has_come = has_come;
+    j->turn.cue = cue;
     j->turn.has_returned = false;
 }
 
@@ -187,25 +205,31 @@ static void heed_verdict(struct provision *m, vi_time now, struct provision_job 
     const struct turn_verdict *v = &t->verdict.is;
     char why[PROVISION_WHY];
 
-    m->cfg.hooks.verdict(m->cfg.hooks.arg, &j->env, &t->verdict);
-    if (v->is == TURN_HAS_COME || v->why == TURN_WHY_CHANGED) {
-        stop_waiting(m, now, j, v->is == TURN_HAS_COME);
-    } else if (v->is == TURN_NEVER_FITS && now - t->since < NEVER_MOST) {
+    m->cfg.hooks.verdict(m->cfg.hooks.arg, &j->env, t->job.serial, &t->verdict);
+    if (v->is == TURN_HAS_COME || v->why > TURN_WHY_UNANSWERED)
+        t->overlaps = v->why == TURN_WHY_OVERLAP;
+    t->has_overlapped |= t->overlaps;
+
+    if (v->is == TURN_HAS_COME || v->why == TURN_WHY_CHANGED || v->why == TURN_WHY_JOINED ||
+        v->why == TURN_WHY_UNCLAIMED) {
+        stop_waiting(m, now, j, v->is == TURN_HAS_COME, v->why);
+    } else if (v->is == TURN_NEVER_FITS && !t->is_resumed && now - t->since < NEVER_MOST) {
         snprintf(why, sizeof why, "%s can never have its turn: %s", j->name, t->verdict.why);
         provision_undo_run_time(m, j);
+        j->is_own_fault = true;
         fail(m, j, why);
     } else if (v->why != TURN_WHY_UNANSWERED || now - j->since > ANSWER_DUE) {
         provision_say(j->why, t->verdict.why);
     }
 }
 
-/* The survey counts the vCPUs that run. */
+/* The survey counts the vCPUs that run. If those have changed, they may be the START's own. */
 static void await_release(struct provision *m, vi_time now, struct provision_job *j)
 {
     if (now >= j->search.began + COUNT_EVERY && provision_terms_of(m, j).most_vcpus)
         provision_survey(m, now, j);
-    if (!provision_is_held(m, j))
-        stop_waiting(m, now, j, false);
+    if (j->running_vcpus != j->turn.counted_vcpus || !provision_is_held(m, j))
+        stop_waiting(m, now, j, false, TURN_WHY_NONE);
 }
 
 void provision_turn_tick(struct provision *m, vi_time now, struct provision_job *j)
@@ -227,7 +251,7 @@ void provision_turn_tick(struct provision *m, vi_time now, struct provision_job 
     else if (!m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env))
         return;
     else if (wishes)
-        stop_waiting(m, now, j, false); /* its `run-time` was taken off */
+        stop_waiting(m, now, j, false, TURN_WHY_NONE); /* its `run-time` was taken off */
     else
         await_release(m, now, j);
 }
@@ -237,10 +261,11 @@ void provision_turn_resume(struct provision *m, vi_time now, struct provision_jo
     vi_time waited = m->cfg.hooks.wall(m->cfg.hooks.arg) - j->turn.since_wall;
 
     j->turn.since = now - (waited > 0 ? waited : 0);
-    j->turn.is_noted = true;
+    j->turn.is_noted = j->turn.is_resumed = true;
+    j->start.numbers = j->turn.request.numbers;
     if (j->kind == PROVISION_MAKE)
         (void)describe_making(m, j, &j->turn.request);
-    else if (j->turn.request.nodes)
+    else if (j->turn.request.nodes || j->turn.request.numbers)
         j->turn.request.kind = TURN_WISH_START;
 }
 

@@ -8,6 +8,7 @@
 #include "peer/base/fail.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/places/peers.h"
 #include "peer/daemon/queue/queue.h"
 
 bool provision_is_job(void *daemon, const struct vi_id *env)
@@ -37,12 +38,14 @@ void provision_wish(void *daemon, const struct vi_id *env, const struct turn_req
 }
 
 /* A domain that isn't allowed any more gets no name, so the nodes are made at home. */
-void provision_verdict(void *daemon, const struct vi_id *env, struct provision_verdict *out)
+void provision_verdict(void *daemon, const struct vi_id *env, uint32_t serial,
+                       struct provision_verdict *out)
 {
     const struct env *e = envs_by_id(daemon, env);
+    const struct vi_id job = turn_job_id(env, serial);
     struct vi_id key;
 
-    queue_verdict(daemon, env, &out->is);
+    queue_verdict(daemon, &job, &out->is);
     out->why = out->is.why == TURN_WHY_NONE ? "" : queue_verdict_text(&out->is);
     out->domain[0] = '\0';
     for (unsigned i = 0; e && !vi_id_is_zero(&out->is.domain) && i < e->def.n_allowed; i++) {
@@ -50,6 +53,29 @@ void provision_verdict(void *daemon, const struct vi_id *env, struct provision_v
         if (vi_id_equal(&key, &out->is.domain))
             snprintf(out->domain, sizeof out->domain, "%s", e->def.allowed[i]);
     }
+}
+
+bool provision_knows_serials(void *daemon, const struct vi_id *env)
+{
+    const struct env *e = envs_by_id(daemon, env);
+    struct place_host h;
+
+    for (size_t pos = 0; places_next_peer(daemon, daemon_now(), &pos, &h);)
+        if (h.load.total_kb && !h.load.knows_serials && net_is_alive(daemon, &h.id))
+            return false;
+
+    for (unsigned i = 0; e && i < e->def.n_allowed; i++) {
+        const struct federation_domain *f = federation_find(daemon, e->def.allowed[i]);
+
+        if (f && f->view.summary.version && !f->view.summary.knows_serials)
+            return false;
+    }
+    return true;
+}
+
+void provision_job_changed(void *daemon)
+{
+    queue_guests_listed(daemon);
 }
 
 vi_time provision_wall(void *daemon)

@@ -294,11 +294,12 @@ static void test_the_reason_is_an_addition_to_an_older_one(void **state)
     struct turn_msg m = {TURN_MSG_ANSWER, .answer = {.is = ANSWER_WAITS, .why = TURN_WHY_JOBS}};
     uint8_t plain[TURN_MESSAGE_MAX], added[TURN_MESSAGE_MAX];
     int plain_len = turn_encode(&m, plain);
+    const size_t before_optional_fields = 37;
 
     (void)state;
     m.answer.why = TURN_WHY_LENDER;
     assert_int_equal(turn_encode(&m, added), plain_len);
-    assert_memory_equal(plain, added, (size_t)plain_len - 2); /* before the optional fields */
+    assert_memory_equal(plain, added, before_optional_fields);
 }
 
 int main(void)

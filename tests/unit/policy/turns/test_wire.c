@@ -98,6 +98,8 @@ static void draw_report(struct turn_report *r)
     r->has_head = up_to(1);
     r->is_head_here = up_to(1);
     r->is_called = up_to(1);
+    r->numbers = draw_bits(64);
+    r->run_time_s = up_to(TURN_RUN_TIME_MAX);
     draw_needs(&r->needs, PLACE_ENTRIES);
 }
 
@@ -112,12 +114,14 @@ static void draw_order(struct turn_order *o)
     o->sends_at = up_to(1024);
     o->saves = up_to(1);
     draw_id(&o->vacates_to);
+    o->numbers = draw_bits(64);
 }
 
 static void draw_wish(struct turn_wish *w)
 {
     w->request.kind = up_to(TURN_WISH_MOVE);
     w->request.attempt = draw_bits(64);
+    w->request.numbers = draw_bits(64);
     w->request.was_refused = up_to(1);
     w->request.nodes = 1 + up_to(TURN_NODES - 1);
     w->request.vcpus = 1 + up_to(TURN_VCPUS - 1);
@@ -155,6 +159,8 @@ static void draw_row(struct turn_row *r)
     r->vcpus = up_to(65536);
     r->hosts = up_to(1024);
     r->lost_nodes = up_to(65536);
+    r->numbers = draw_bits(64);
+    r->run_time_s = up_to(TURN_RUN_TIME_MAX);
 }
 
 static void draw(struct turn_msg *m, enum turn_kind kind)
@@ -168,6 +174,11 @@ static void draw(struct turn_msg *m, enum turn_kind kind)
     m->times.used_s = up_to(TURN_RUN_TIME_MAX);
     m->times.waited_s = up_to(TURN_RUN_TIME_MAX);
     m->times.until_s = up_to(TURN_RUN_TIME_MAX);
+    if (kind != TURN_MSG_ROOM) {
+        m->serial = (uint32_t)draw_bits(32);
+        m->times.parked_s = up_to(TURN_RUN_TIME_MAX);
+        m->times.account_cpu_s = (uint32_t)draw_bits(32);
+    }
 
     switch (kind) {
     case TURN_MSG_ROOM: draw_room(&m->room); break;

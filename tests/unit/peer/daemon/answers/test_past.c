@@ -13,7 +13,7 @@
 static struct job_span node_of(unsigned job, enum job_span_state state)
 {
     return (struct job_span){
-        .env = {{(uint8_t)job, (uint8_t)(job >> 8)}}, .state = state, .vcpus = 2};
+        .job = {{(uint8_t)job, (uint8_t)(job >> 8)}}, .state = state, .vcpus = 2};
 }
 
 static void sample_two_nodes(struct job_day *day, uint32_t at, enum job_span_state state)

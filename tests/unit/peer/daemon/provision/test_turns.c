@@ -35,9 +35,10 @@ static void wish(void *arg, const struct vi_id *env, const struct turn_request *
     snprintf(queue.nodes_in, sizeof queue.nodes_in, "%s", domain);
 }
 
-static void verdict(void *arg, const struct vi_id *env, struct provision_verdict *out)
+static void verdict(void *arg, const struct vi_id *env, uint32_t serial,
+                    struct provision_verdict *out)
 {
-    (void)arg, (void)env;
+    (void)arg, (void)env, (void)serial;
     *out = queue.verdict;
 }
 
@@ -402,7 +403,7 @@ static void test_it_waits_again_if_another_domain_refuses(void **state)
 }
 
 /* The job that waits has no lock, and finds the nodes that were made meanwhile. */
-static void test_a_chosen_host_and_further_nodes_need_no_turn(void **state)
+static void test_only_a_chosen_host_needs_no_turn(void **state)
 {
     struct vi_id id = an_id(1001), more = an_id(1002);
     char why[PROVISION_WHY];
@@ -417,9 +418,12 @@ static void test_a_chosen_host_and_further_nodes_need_no_turn(void **state)
     assert_int_equal(provision_begin(w.host[1].core, w.now, &more, &w.env, "web", &spec, 2, 1,
                                      false, NULL, false, why, sizeof why),
                      0);
-    assert_true(run_until_over(10 * VI_SEC) && !w.over_err);
+    assert_false(run_until_over(VI_MIN));
+    assert_string_equal(last_job_of(1)->phase, "waiting");
+    assert_int_equal(domains(true), 1);
 
     turn_comes_on(2);
+    assert_true(run_until_over(VI_MIN) && !w.over_err);
     ends(NULL);
     assert_int_equal(domains(true), GUESTS);
 }
@@ -516,7 +520,7 @@ int main(void)
         IN_A_WORLD(test_a_start_that_never_fits_takes_its_run_time_back),
         IN_A_WORLD(test_never_fits_counts_only_at_first),
         IN_A_WORLD(test_it_waits_again_if_another_domain_refuses),
-        IN_A_WORLD(test_a_chosen_host_and_further_nodes_need_no_turn),
+        IN_A_WORLD(test_only_a_chosen_host_needs_no_turn),
         IN_A_WORLD(test_hundreds_are_queued_and_one_more_is_refused),
         IN_A_WORLD(test_hundreds_wait_and_few_work)};
     return cmocka_run_group_tests(tests, NULL, NULL);
