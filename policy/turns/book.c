@@ -126,8 +126,11 @@ static void take_room(struct turns *s, vi_time now, const struct vi_id *from,
     set_room(h, now, m->room);
     if (news == TURN_NEWS || was_silent)
         note_news(s->book, now + ENDING_TAKES);
-    (void)turn_line_say(s, now, &h->line, TURN_SERVER, from,
-                        &(struct turn_msg){.kind = TURN_MSG_ORDER});
+
+    struct turn_msg answer = {.kind = TURN_MSG_ORDER};
+    if (m->wants_answer)
+        turn_renewal_grant(s, now, h, m->renewal.digest, &answer.renewal);
+    (void)turn_line_say(s, now, &h->line, TURN_SERVER, from, &answer);
 }
 
 /* ---- jobs ---- */
@@ -193,6 +196,7 @@ static struct turn_job *job_of(struct turns *s, vi_time now, const struct vi_id 
     while (b->by_slot[j->slot])
         j->slot++;
     b->by_slot[j->slot] = b->order[b->n_jobs++] = j;
+    b->n_slots += j->slot == b->n_slots;
     id_index_put(&b->jobs, j->slot, &id);
     (void)read_terms(s, j);
     return j;
@@ -300,6 +304,14 @@ static bool may_wish(const struct turns *s, const struct turn_job *j, const stru
     if (kind != TURN_WISH_MOVE)
         return is_from_home && (domain || h->may_wish(h->domains.arg, from));
     return domain && (!h->domains.allows || h->domains.allows(h->domains.arg, &j->env, domain));
+}
+
+bool turn_wish_holds(const struct turns *s, const struct turn_job *j)
+{
+    const enum turn_wish_kind kind = j->wish.request.kind;
+
+    return kind != TURN_WISH_NONE && vi_id_is_zero(&j->asker) && !j->has_lost_asker &&
+           may_wish(s, j, &j->wish_line.peer, NULL, kind);
 }
 
 static void begin_attempt(struct turns *s, vi_time now, struct turn_job *j,

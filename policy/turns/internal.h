@@ -76,6 +76,7 @@ struct turn_host {
     unsigned most_cpus;         /* that it has had: a busy dom0 takes some only for a while */
     vi_time deaf_until;         /* it has left a plan unanswered, so it gets no nodes until then */
     unsigned unanswered;        /* plans, in a row */
+    unsigned times_from;        /* the first of its lines whose times the next renewal tells */
 
     /* Within a decision. CPUs of jobs that come before the present one, and that run after it. */
     int ahead, behind;
@@ -304,6 +305,7 @@ struct turn_book {
 
     unsigned n_jobs;
     struct turn_job *order[TURN_JOBS], *by_slot[TURN_JOBS];
+    unsigned n_slots; /* no later one was ever used */
     struct id_index jobs;
 
     unsigned n_hosts; /* places that were ever used */
@@ -350,6 +352,7 @@ struct turns {
     vi_time tells_room_until;
     struct turn_room room;
     struct turn_line room_line;
+    uint64_t renewal_digest; /* that the latest room had */
     unsigned n_shares, n_askings;
     struct turn_share *share;
     struct turn_asking *asking;
@@ -380,7 +383,17 @@ void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
 void turn_wish_answered(struct turns *s, vi_time now, const struct turn_msg *m);
 void turn_wishes_say(struct turns *s, vi_time now);
 
+/* renewal.c */
+/* Tells the representative this host's room if that is due. Returns when it is due next. */
+vi_time turn_say_room(struct turns *s, vi_time now);
+/* Fills in the answer to a room's digest. `out` comes as zeros. */
+void turn_renewal_grant(struct turns *s, vi_time now, struct turn_host *h, uint64_t digest,
+                        struct turn_renewal *out);
+void turn_renewal_answered(struct turns *s, vi_time now, const struct turn_renewal *r);
+
 /* book.c */
+/* Returns whether a member has a wish for the job, and may still have it. */
+bool turn_wish_holds(const struct turns *s, const struct turn_job *j);
 void turn_book_close(struct turns *s);
 struct turn_job *turn_job_find(const struct turn_book *b, const struct vi_id *id);
 /* Adds it if the job has none there. NULL: there is no memory. */
@@ -415,6 +428,8 @@ void turn_plan_end(struct turn_job *j);
 bool turn_plan_is_ready(const struct turn_job *j);
 /* After a move, whether it has worked or not. */
 void turn_job_rest(const struct turns *s, vi_time now, struct turn_job *j, bool has_failed);
+/* Returns the times that go along with the answers to a REPORT or a WISH. */
+struct turn_times turn_times_to_tell(const struct turn_job *j, enum turn_kind kind);
 /* Tells its hosts and whoever has asked for it what is decided. Returns when more is due. */
 vi_time turn_job_say(struct turns *s, vi_time now, struct turn_job *j);
 

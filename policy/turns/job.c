@@ -501,13 +501,13 @@ static uint32_t account_to_keep(const struct turn_job *j)
     return (uint32_t)fmin(fmax(j->account_cpu_s, j->recalled_cpu_s), UINT32_MAX);
 }
 
-/* Returns the times that the job's hosts keep for the next representative, which ranks by them. */
-static struct turn_times times_to_keep(const struct turn_job *j)
+/* The job's hosts keep the times for the next representative, which ranks by them. */
+struct turn_times turn_times_to_tell(const struct turn_job *j, enum turn_kind kind)
 {
     struct turn_times t = turn_times_of(j);
 
-    t.account_cpu_s = account_to_keep(j);
-    if (!j->is.at_home) {
+    t.account_cpu_s = kind == TURN_MSG_REPORT || vi_id_is_zero(&j->asker) ? account_to_keep(j) : 0;
+    if (kind == TURN_MSG_REPORT && !j->is.at_home) {
         t.used_s = (uint32_t)fmin(round(j->seen.used_s), UINT32_MAX);
         t.waited_s = (uint32_t)fmin(round(j->seen.waited_s), UINT32_MAX);
     }
@@ -520,7 +520,8 @@ static vi_time give_orders(struct turns *s, vi_time now, struct turn_job *j)
 
     for (unsigned i = j->n_spots; i-- > 0;) {
         struct turn_spot *x = &j->spot[i];
-        struct turn_msg m = {TURN_MSG_ORDER, j->env, .times = times_to_keep(j), .serial = j->serial,
+        struct turn_msg m = {TURN_MSG_ORDER, j->env,
+                             .times = turn_times_to_tell(j, TURN_MSG_REPORT), .serial = j->serial,
                              .order = order_for(j, x)};
         bool is_empty = !x->is.running && !x->part.is_planned && !x->is.is_head_here &&
                         vi_id_is_zero(&x->vacates_to);
@@ -549,14 +550,13 @@ static void list_free_slots(const struct turn_job *j, struct turn_place *out)
 
 static vi_time answer_wish(struct turns *s, vi_time now, struct turn_job *j)
 {
-    struct turn_msg m = {TURN_MSG_ANSWER, j->env, .times = turn_times_of(j), .serial = j->serial,
-                         .answer = j->answer};
+    struct turn_msg m = {TURN_MSG_ANSWER, j->env, .times = turn_times_to_tell(j, TURN_MSG_WISH),
+                         .serial = j->serial, .answer = j->answer};
     const struct vi_id asker = j->wish_line.peer;
     if (!turn_job_is_wished(j) && !j->wish_line.owes_answer)
         return VI_NEVER;
 
     m.answer.attempt = j->wish.request.attempt;
-    m.times.account_cpu_s = vi_id_is_zero(&j->asker) ? account_to_keep(j) : 0;
     if (j->answer.is == ANSWER_PLACED && j->away && j->away->chosen)
         m.place = j->away->place;
     else if (j->answer.is == ANSWER_PLACED)

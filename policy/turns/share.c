@@ -403,12 +403,8 @@ static bool is_over(const struct turns *s, vi_time now, const struct turn_share 
 
 static void report(struct turns *s, vi_time now)
 {
-    if (now < s->tells_room_until) {
-        struct turn_msg m = {.kind = TURN_MSG_ROOM, .room = s->room};
-        vi_time due = turn_line_say(s, now, &s->room_line, TURN_CLIENT, &s->rep, &m);
-
-        s->look_at = turn_sooner(s->look_at, due);
-    }
+    if (now < s->tells_room_until)
+        s->look_at = turn_sooner(s->look_at, turn_say_room(s, now));
 
     for (unsigned i = s->n_shares; i-- > 0;) {
         struct turn_share *x = &s->share[i];
@@ -428,15 +424,18 @@ void turn_shares_look(struct turns *s, vi_time now)
     const struct turns_hooks *h = &s->cfg.hooks;
     const struct policy_load *load = policy_own_load(s->cfg.policy);
     const struct turn_guest *guests;
+    const bool could_park = s->room.parks;
 
     s->room.parks = !load->observes && !load->paused && !s->room.lacks_parking;
     for (struct turn_share *x = s->share; x < s->share + s->n_shares; x++) {
+        if (s->room.parks && !could_park) /* it has dropped any order to park, so it asks again */
+            x->line.sent_at = x->line.renewed_at = 0;
         check_lease(s, now, x);
         begin_count(x);
     }
 
     unsigned n = h->guests(h->domains.arg, &guests);
-    if (count_guests(s, now, guests, n) || s->n_shares)
+    if (count_guests(s, now, guests, n) || s->n_shares || s->n_askings > 1)
         s->tells_room_until = now + LINGERS_FOR * s->cfg.period;
 
     s->look_at = VI_NEVER;
@@ -457,7 +456,8 @@ void turn_shares_look(struct turns *s, vi_time now)
 void turn_shares_ordered(struct turns *s, vi_time now, const struct turn_msg *m)
 {
     if (vi_id_is_zero(&m->env)) {
-        (void)turn_line_hear(&s->room_line, now, &s->rep, m);
+        if (turn_line_hear(&s->room_line, now, &s->rep, m) != TURN_OUTDATED)
+            turn_renewal_answered(s, now, &m->renewal);
         s->look_at = s->room_line.owes_answer ? now : s->look_at;
         return;
     }

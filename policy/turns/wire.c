@@ -30,6 +30,16 @@ static const struct codec part_codec = CODEC(turn_part, TURN_MESSAGE_MAX,
     F_UINT(turn_part, had, TURN_NODES),
     F_UINT(turn_part, gets, TURN_NODES));
 
+static const struct codec renewal_codec = CODEC(turn_renewal, TURN_MESSAGE_MAX,
+    F_ANY(turn_renewal, digest),
+    F_LIST(turn_renewal, job, n_jobs, F_TUPLE(
+        F_ANY(turn_renewal, job[0].tag),
+        F_CLAMPED(turn_renewal, job[0].times.used_s, SECONDS_MOST),
+        F_CLAMPED(turn_renewal, job[0].times.waited_s, SECONDS_MOST),
+        F_CLAMPED(turn_renewal, job[0].times.until_s, SECONDS_MOST),
+        F_CLAMPED(turn_renewal, job[0].times.parked_s, SECONDS_MOST),
+        F_ANY(turn_renewal, job[0].times.account_cpu_s))));
+
 static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_TUPLE(
     F_RANGE(turn_msg, kind, TURN_MSG_ROOM, TURN_MSG_ROW),
     F_BYTES(turn_msg, env),
@@ -108,7 +118,7 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
     F_ADDED(
         F_WHEN(turn_msg, kind, IS(TURN_MSG_ROOM),
             F_BOOL(turn_msg, room.lacks_parking),
-            F_ADDED(F_BOOL(turn_msg, room.knows_saving))),
+            F_ADDED(F_BOOL(turn_msg, room.knows_saving), F_ANY(turn_msg, renewal.digest))),
         F_WHEN(turn_msg, kind, IS(TURN_MSG_REPORT),
             F_CLAMPED(turn_msg, report.saved, POLICY_GUESTS),
             F_CLAMPED(turn_msg, report.saved_kb, KB_MOST),
@@ -125,7 +135,8 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
         F_WHEN(turn_msg, kind, IS(TURN_MSG_ORDER),
             F_BOOL(turn_msg, order.saves),
             F_NIL_IF_ZERO(turn_msg, order.vacates_to, F_BYTES(turn_msg, order.vacates_to)),
-            F_ANY(turn_msg, order.numbers)),
+            F_ANY(turn_msg, order.numbers),
+            F_STRUCT(turn_msg, renewal, renewal_codec)),
         F_WHEN(turn_msg, kind, IS(TURN_MSG_WISH),
             F_CLAMPED(turn_msg, wish.run_time_s, TURN_RUN_TIME_MAX),
             F_STRUCT(turn_msg, wish.request.needs, place_request_codec),
@@ -272,11 +283,16 @@ static void connect_to(struct turn_line *l, const struct vi_id *peer)
 static uint64_t digest_of(struct turn_msg *m)
 {
     const struct turn_times times = m->times;
+    const uint64_t renewed = m->renewal.digest;
+    const unsigned n_renewed = m->renewal.n_jobs;
     uint8_t bytes[TURN_MESSAGE_MAX];
 
     m->times = (struct turn_times){0};
+    m->renewal.digest = m->renewal.n_jobs = 0;
     int len = turn_encode(m, bytes);
     m->times = times;
+    m->renewal.digest = renewed;
+    m->renewal.n_jobs = n_renewed;
     return vi_bucket(bytes, len > 0 ? (size_t)len : 0);
 }
 
@@ -284,8 +300,13 @@ static uint64_t digest_of(struct turn_msg *m)
 static vi_time next_due(const struct turns *s, const struct turn_line *l, enum turn_side side)
 {
     bool is_unanswered = side == TURN_CLIENT && l->heard_at < l->sent_at;
-    if (turn_line_is_acked(l) && !is_unanswered)
-        return side == TURN_CLIENT ? l->sent_at + s->cfg.period : VI_NEVER;
+    bool is_quiet = turn_line_is_acked(l) && !is_unanswered;
+    if (is_quiet && side == TURN_SERVER)
+        return VI_NEVER;
+    if (is_quiet) /* the next renewal is due within a period, and may be a little late */
+        return (l->renewed_at && l->renewed_at >= l->sent_at ? l->renewed_at + s->cfg.period / 2
+                                                             : l->sent_at) +
+               s->cfg.period;
 
     vi_time due_since = turn_line_is_acked(l) ? l->heard_at + s->cfg.period : l->stamp;
     vi_time overdue = l->sent_at > due_since ? l->sent_at - due_since : 0;

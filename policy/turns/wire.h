@@ -2,8 +2,8 @@
  *
  * A line joins two sides, each of which has one state to tell the other. A side sends its state
  * when that changes, and repeats it until it is acknowledged. The client also sends it once a
- * period, and repeats that until the server answers. So a line that has been silent for a lease is
- * broken. */
+ * period, and repeats that until the server answers, unless renewal.c has done that for all its
+ * lines at once. So a line that has been silent for a lease is broken. */
 #ifndef POLICY_TURNS_WIRE_H
 #define POLICY_TURNS_WIRE_H
 
@@ -124,6 +124,18 @@ struct turn_times {
     uint32_t account_cpu_s; /* the recent use of the job's owner */
 };
 
+#define TURN_RENEWED_TIMES 24 /* as many as always fit a message */
+
+/* Goes along with a room, and with the answer to that. See renewal.c. */
+struct turn_renewal {
+    uint64_t digest; /* 0: no line is renewed */
+    unsigned n_jobs;
+    struct turn_renewed {
+        uint64_t tag; /* of a line */
+        struct turn_times times;
+    } job[TURN_RENEWED_TIMES];
+};
+
 struct turn_msg {
     enum turn_kind kind;
     struct vi_id env;
@@ -134,6 +146,7 @@ struct turn_msg {
     uint32_t serial; /* of the job */
 
     struct turn_room room;
+    struct turn_renewal renewal;
     struct turn_report report;
     struct turn_order order;
     struct turn_wish wish;
@@ -157,6 +170,8 @@ struct turn_line {
     vi_time stamp, acked, sent_at;
     vi_time heard_stamp, heard_at;
     bool owes_answer;
+    uint64_t tag;       /* its part of the latest digest; 0: none */
+    vi_time renewed_at; /* of a client; 0: it must repeat its state itself */
 };
 
 enum turn_side { TURN_SERVER, TURN_CLIENT };

@@ -163,6 +163,20 @@ static void draw_row(struct turn_row *r)
     r->run_time_s = up_to(TURN_RUN_TIME_MAX);
 }
 
+static void draw_renewal(struct turn_renewal *r)
+{
+    r->digest = draw_bits(64);
+    r->n_jobs = up_to(TURN_RENEWED_TIMES);
+    for (unsigned i = 0; i < r->n_jobs; i++) {
+        r->job[i].tag = draw_bits(64);
+        r->job[i].times.used_s = up_to(TURN_RUN_TIME_MAX);
+        r->job[i].times.waited_s = up_to(TURN_RUN_TIME_MAX);
+        r->job[i].times.until_s = up_to(TURN_RUN_TIME_MAX);
+        r->job[i].times.parked_s = up_to(TURN_RUN_TIME_MAX);
+        r->job[i].times.account_cpu_s = (uint32_t)draw_bits(32);
+    }
+}
+
 static void draw(struct turn_msg *m, enum turn_kind kind)
 {
     memset(m, 0, sizeof *m);
@@ -179,6 +193,11 @@ static void draw(struct turn_msg *m, enum turn_kind kind)
         m->times.parked_s = up_to(TURN_RUN_TIME_MAX);
         m->times.account_cpu_s = (uint32_t)draw_bits(32);
     }
+
+    if (kind == TURN_MSG_ROOM)
+        m->renewal.digest = draw_bits(64);
+    if (kind == TURN_MSG_ORDER && vi_id_is_zero(&m->env))
+        draw_renewal(&m->renewal);
 
     switch (kind) {
     case TURN_MSG_ROOM: draw_room(&m->room); break;
