@@ -15,7 +15,7 @@ SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests
     unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
 # These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
 NET_SLOW := $(patsubst %,tests/net/test_%.py, \
-    abroad absent advice apart backup called chosen copies cut_short detach disk_mishaps disks doubts drain edits env_changes envcreate \
+    abroad absent advice apart backup bridge_jobs called chosen copies cut_short detach disk_mishaps disks doubts drain edits env_changes envcreate \
     envmove examples failover_capacity fair federation flood freeze full_host gains grants guarantees guest_apply guest_set images \
     isolation keys large leftovers locks made_abroad manual many nat off offers omissions one_guest operations own_file owners \
     protect_changes protect_off protected_originals quota rates record recovery release repeated replicas restarts retire rules same_env second_site \

@@ -463,7 +463,7 @@ void saved_hear(struct worker *w, const struct switch_env_table *t, const uint8_
  * frame. */
 static inline bool saved_may_hear(const struct worker *w, const struct forward_decision *f)
 {
-    return !f->dst_known && f->to != FORWARD_DROP &&
+    return !f->dst_known && (f->to != FORWARD_DROP || f->why == FORWARD_STAYS) &&
            atomic_load_explicit(&w->d->saved.n, memory_order_relaxed);
 }
 

@@ -27,7 +27,7 @@ struct turn_terms {
     uint32_t run_time_s; /* 0: it is no job */
     uint32_t priority, shares;
     bool has_rules;  /* so only the host's policy, which knows them, migrates its nodes */
-    bool stays_home; /* it is a LAN, whose machines are there */
+    bool stays_home; /* a LAN is attached, whose machines are there */
     /* Whose share of the domain it uses up: its owner's. Zero: the environment's own. */
     struct vi_id account;
 

@@ -39,7 +39,7 @@ PUBLIC = {
     "peer/common/doctor": {"doctor.h", "hooks.h", "seeds.h"}, "peer/client/watch": {"watch.h"}, "peer/web": {"web.h"},
     "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_changed.h", "rpc_check.h", "rpc_fields.h", "rpc_params.h", "rpc_takes.h", "rpc_request.h", "events.h", "history.h", "audit.h"},
     "peer/daemon/net": {"net.h"}, "peer/daemon/authority": {"authority.h", "invites.h"}, "peer/daemon/host": {"pins.h", "host.h", "gone.h", "mode.h", "primaries.h", "quiesce.h", "saved.h", "stopped.h", "witness.h"}, "peer/daemon/envs": {"envs.h", "locks.h", "stored.h", "lookup.h", "named.h", "receivers.h", "record.h", "tenants.h"},
-    "peer/daemon/ethernet": {"ethernet.h"}, "peer/daemon/places": {"peers.h", "places.h", "ruled.h"}, "peer/daemon/images": {"images.h", "stored.h", "paths.h"}, "peer/daemon/handover": {"handover.h", "old_copies.h", "saved.h", "scans.h", "disk_line.h"},
+    "peer/daemon/ethernet": {"ethernet.h", "bridged.h"}, "peer/daemon/places": {"peers.h", "places.h", "ruled.h"}, "peer/daemon/images": {"images.h", "stored.h", "paths.h"}, "peer/daemon/handover": {"handover.h", "old_copies.h", "saved.h", "scans.h", "disk_line.h"},
     "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"choice.h", "doubt.h", "edited.h", "failed.h", "jobs.h", "keeper.h", "manifest.h", "may_run.h", "order.h", "paths.h", "standalone.h", "record.h", "saved.h", "settings.h", "started.h", "status.h"},
     "peer/daemon/edits": {"edits.h"}, "peer/daemon/guests": {"release.h", "standalone.h", "guests.h", "config.h", "meant.h"},
     "peer/daemon/gains": {"gains.h"}, "peer/daemon/queue": {"queue.h"}, "peer/daemon/convert": {"convert.h"},

@@ -3,8 +3,9 @@
 import sys
 from pathlib import Path
 
-from harness import main, test
+from harness import main, part, test
 from lab import Lab, run, wait_for
+from lans import Lan
 from mortal import running_on, stays
 from seeds import DEBIAN
 from watch import in_ns
@@ -43,23 +44,22 @@ def connect(ns, port, from_port=0):
     return "lladdr" in run("ip", "-n", ns, "neighbour", "show", NODE).stdout
 
 
-def form():
+def form(options):
     """The head has the memory of one host, and the node that of the other."""
     lab.form()
     Path(lab.dir, "debian").write_bytes(DEBIAN)
     for h in lab.hosts:
         h.order("image", "add", f"{lab.dir}/debian")
         wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in h.json("members")))
-    first.order(*"env create idle --guests 1 --head --cloud debian --memory 2500 --network 10.9.0.0/24".split())
+    first.order(*"env create idle --guests 1 --head --cloud debian --memory 2500 --network 10.9.0.0/24".split(),
+                *options.split())
     stays("the node runs until it no longer counts as booting", lambda: host_of("idle-1"), 11)
     first.order(*"env priority idle --run-time 1m".split())
     first.order(*"mode --domain auto".split())
 
 
-@test
-def only_a_users_connection_brings_the_node_back():
-    """from a station on another host; its own host's stations get the same answers"""
-    form()
+def save_and_call(options=""):
+    form(options)
     home = host_of("idle-1")
     stations = [plug(h, n) for n, h in enumerate(sorted(lab.hosts, key=lambda h: h is not home))]
     first.order(*"env create long --guests 1 --cloud debian --memory 2500 --run-time 5h".split())
@@ -72,6 +72,24 @@ def only_a_users_connection_brings_the_node_back():
     stays("the node stays saved", lambda: not host_of("idle-1"), 4)
 
     wait_for("the node runs", lambda: connect(stations[1], 22) and host_of("idle-1"), 120, 1)
+
+
+@test
+def only_a_users_connection_brings_the_node_back():
+    """from a station on another host; its own host's stations get the same answers"""
+    save_and_call()
+
+
+part("lan")
+
+
+@test
+def also_on_a_declared_bridge():
+    """whose frames don't pass the overlay"""
+    lan = Lan(lab, "lan", "10.9.0.250")
+    for h in lab.hosts:
+        lan.bridge(h, "ranks")
+    save_and_call("--bridge ranks")
 
 
 with lab:

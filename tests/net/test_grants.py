@@ -245,9 +245,9 @@ def no_owner_gets_root_on_a_host():
     assert "front-head would be on the hosts' LAN" in fails(f"env grant front {grant}")
 
     run("ip", "-n", h1.ns, "addr", "flush", "dev", "brdmz")
-    for env in "dmz", "front":
-        do(f"env grant {env} {grant}")
-    for env in "usual", "dmz", "front":
+    assert "can't be `outside-bridge`" in fails(f"env grant dmz {grant}")
+    do(f"env grant front {grant}")
+    for env in "usual", "front":
         do(f"env ungrant {env}")
 
 

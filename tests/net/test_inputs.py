@@ -178,7 +178,7 @@ def on_a_bridge_that_exists():
     lan = Lan(lab, "office", "10.6.0.50")
     for h in lab.hosts:
         lan.bridge(h, "xenbr0")
-    said(said(f"env create office {CLOUD} --bridge xenbr0", 2).split("`")[3].removeprefix("violin"))
+    said("env create office --bridge xenbr0")
     for h in lab.hosts:
         wait_for("it has the LAN", lambda: h.json("env", "show", "office")["lan"]["state"] == "direct")
 

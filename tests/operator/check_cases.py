@@ -8,6 +8,7 @@ import traceback
 # The modules below draw their plan when they are imported.
 os.environ.update(SEED="1", HOME_HOSTS="3", AWAY_HOSTS="2", HASTY="0", DELAY="2", LOSS="0", LATE="0", MACHINES="0")
 
+import bridge_cases  # noqa: E402, F401
 import burst_cases  # noqa: E402, F401
 import cases  # noqa: E402, F401
 import copy_cases  # noqa: E402, F401

@@ -4,6 +4,7 @@ representative. Once the hosts have had the time to notice a mishap, none of thi
 - Jobs that aren't parked want more CPUs than their host has.
 - A job is parked or waits while its CPUs are free, or only some of its nodes are parked.
 - A job is saved in part, or for longer than another job has a turn.
+- A node of a job on a declared bridge is on another bridge, although its host has that one.
 - `violin queue` differs from what the hypervisors show.
 - The other domain's own job is parked or waits, unless that domain has promised the home equal turns. It keeps changing
   this promise, and its CPU share, within which visitors may run beside its job.
@@ -12,6 +13,7 @@ The cores' own invariants are asked after each of their steps."""
 import collections
 import contextlib
 import random
+from pathlib import Path
 
 import checks
 import mishaps
@@ -31,7 +33,7 @@ WRONG_FOR = 30
 UNDER_WAY_FOR = 90  # a start or a migration
 UNDER_WAY = "starting", "migrating"
 
-Node = collections.namedtuple("Node", "name host is_parked is_busy")
+Node = collections.namedtuple("Node", "name host is_parked is_busy bridge")
 Promise = collections.namedtuple("Promise", "has_equal_turns share_pct")
 NO_PROMISE = Promise(False, 0)
 PROMISES = NO_PROMISE, NO_PROMISE, Promise(False, 50), Promise(True, 0)
@@ -41,10 +43,16 @@ def cpus_of(host):
     return PLAN.sizes[host.n][0]
 
 
+def give_bridge(hosts, name):
+    """See tests/sim/orders/lans.c."""
+    for host in hosts:
+        Path(host.dir, "bridges", name).mkdir(parents=True)
+
+
 def nodes_on(host):
     domains = [dict(word.split("=", 1) for word in text.split()) for text in host.sim("list").split(";") if text]
-    return [Node(domain["name"], host, domain["parked"] != "0", domain["cpu"] != "0") for domain in domains
-            if domain["state"] == "running" and domain["incoming"] == "0"]
+    return [Node(domain["name"], host, domain["parked"] != "0", domain["cpu"] != "0", domain.get("bridge"))
+            for domain in domains if domain["state"] == "running" and domain["incoming"] == "0"]
 
 
 class Job:
@@ -52,6 +60,8 @@ class Job:
         self.name, self.domain, self.size, self.vcpus = name, domain, size, vcpus
         self.nodes, self.worked_s = [], 0
         self.stopped_on = []  # the host of each node, while it waits for a start
+        self.lan = []  # the hosts that have its declared bridge, which has its name
+        self.declared_at = 0
         self.is_ordered = False  # it should wait or have its turn, since no command is changing it
 
     @property
@@ -182,7 +192,7 @@ class Turns:
 
     def await_turn(self, job, words):
         """Returns whether all nodes have come. One order in eight is cancelled if it has to wait."""
-        command = self.give(f"{words} --timeout 5", job.domain)
+        command = self.give(f"{words} --timeout 5", job.lan or job.domain)
         gives_up_at = command.began + self.dice.choice([20] + [float("inf")] * 7)
 
         job.is_ordered = True
@@ -237,6 +247,20 @@ class Turns:
         seats = sum(cpus_of(host) // vcpus for host in domain)
         return Job(name, domain, self.dice.randint(1, min(seats, 4)), vcpus)
 
+    def declare(self, job, lacks):
+        """Gives the job a bridge on all hosts at home but `lacks`, and returns the option for it."""
+        job.lan, job.declared_at = [host for host in self.world.home if host is not lacks], clock.monotonic()
+        give_bridge(job.lan, job.name)
+        self.world.note("a job on a declared bridge")
+        return f" --bridge {job.name}"
+
+    def check_bridges(self, job):
+        """A host that is cut off can't prove that it has the LAN."""
+        could_prove = not self.world.mishaps_since(job.declared_at - NOTICED_WITHIN)
+        for node in job.nodes:
+            if node.host not in job.lan or could_prove:
+                assert (node.bridge == job.name) == (node.host in job.lan), f"{node.name} is on {node.bridge}"
+
     def lenders_jobs(self):
         """Their estimates are so long that any visitor would come first by its rank."""
         number = 0
@@ -256,6 +280,8 @@ class Turns:
             run_time_s = int(need_s * self.dice.choice([0.5, 1, 2, 4]))
             options = f"--guests {job.size} --vcpus {job.vcpus} {SMALL} --run-time {run_time_s}s"
             options += " --allow away" * bool(lender)
+            if (lane + number) % 2:
+                options += self.declare(job, lacks=self.world.home[-1] if number % 3 == 0 else None)
 
             if self.await_turn(job, f"env create {job.name} {options}"):
                 self.work(job, need_s)
@@ -277,6 +303,7 @@ class Turns:
 
         for job in list(self.jobs):
             job.nodes = [node for node in nodes if env_of(node.name) == job.name]
+            self.check_bridges(job)
             job.worked_s += LOOK_EVERY * (bool(job.nodes) and not job.parked)
             for node in job.nodes:
                 with contextlib.suppress(*UNREACHABLE):

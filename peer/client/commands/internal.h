@@ -90,6 +90,8 @@ void cli_env_print(const struct args *a, const msgpack_object *env);
 /* env/apply.c: the peer said that the environment to create exists. If it is as described, says so
  * and returns 0: a script may be repeated. Otherwise prints the error. f NULL: without guests. */
 int cli_env_again(struct cli_client *c, const struct args *a, const struct envfile *f);
+/* env/apply.c: declares the bridge of `f` unless it is declared, and makes the guests on it. */
+int cli_env_make_on_bridge(struct cli_client *c, const struct args *a, const struct envfile *f);
 /* env/migration.c: calls env.migration with the settings that the file says. */
 int cli_set_migration(struct cli_client *c, const struct envfile *f, msgpack_object *r);
 /* env/memory.c: the same for `min-memory`. */

@@ -302,7 +302,7 @@ static bool refuse_absent(struct daemon *d, const struct removal *order, const s
     return has_absent;
 }
 
-static void remove_env(struct daemon *d, const struct removal *order)
+static void remove_env(struct daemon *d, const struct removal *order, bool has_nodes)
 {
     const struct env *e = envs_by_name(d, order->name);
     char why[300] = "";
@@ -313,7 +313,8 @@ static void remove_env(struct daemon *d, const struct removal *order)
     if (refuse_absent(d, order, e))
         return;
 
-    int err = waits_for_abroad(d, e) ? VI_ESTATE : envs_remove(d, order->name, why, sizeof why);
+    int err = has_nodes || waits_for_abroad(d, e) ? VI_ESTATE
+                                                  : envs_remove(d, order->name, why, sizeof why);
     if (err == VI_ESTATE) /* it has guests; those that Violin made are removed first */
         provision_remove(d, order->call, order->name, order->force);
     else if (err)
@@ -353,11 +354,24 @@ static const struct roster_host *silent_destination(const struct roster *r)
     return NULL;
 }
 
-/* Guests stay on the bridge, but those that Violin keeps have no file of `xl` on their hosts. */
+static unsigned count_nodes(const struct roster *r, const struct env *e)
+{
+    unsigned n = 0;
+
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
+        n += grant_node_number(e->def.name, row->is.name) >= 0;
+    return n;
+}
+
+/* Nodes are removed. Other guests stay on the bridge, but those that Violin keeps have no file of
+ * `xl` on their hosts. */
 static void give_up_bridge(const struct roster *r, const struct removal *order, const struct env *e)
 {
     char kept[VI_SENTENCE / 2] = "", why[300];
     const struct roster_host *silent = NULL;
+    const unsigned nodes = count_nodes(r, e);
+    /* Then nobody is left to miss the LAN, even on a host that lacks it. */
+    const bool removes_all = nodes && nodes == r->n_rows && e->lan.near && !e->protection.on;
 
     for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
         if (row->is.needs_release || row->in_transit || row->is.status == STATUS_MIGRATING)
@@ -366,7 +380,7 @@ static void give_up_bridge(const struct roster *r, const struct removal *order, 
         if (h->reply == ROSTER_SILENT && (h->ends_trail || envs_has_host(e, &h->id)))
             silent = h;
 
-    if (envs_may_undeclare(order->d, e, why, sizeof why))
+    if (!removes_all && envs_may_undeclare(order->d, e, why, sizeof why))
         rpc_error(order->call, VI_EREFUSED, "%s", why);
     else if (kept[0])
         rpc_error(order->call, VI_ESTATE, "nothing of %s is removed: " ENVS_RELEASE_FIRST,
@@ -375,7 +389,7 @@ static void give_up_bridge(const struct roster *r, const struct removal *order, 
         rpc_error(order->call, VI_EAGAIN, "%s %s, and may have guests of %s: try again",
                   ROSTER_HOST_NAME(r, silent), roster_reply_text(silent->reply), order->name);
     else
-        remove_env(order->d, order);
+        remove_env(order->d, order, nodes > 0);
 }
 
 static void on_roster(struct roster *r)
@@ -400,7 +414,7 @@ static void on_roster(struct roster *r)
     else if (h || has_loose_end(r))
         provision_remove(d, order->call, order->name, order->force);
     else
-        remove_env(d, order);
+        remove_env(d, order, false);
 }
 
 static void ask_hosts(struct removal *order)
@@ -411,7 +425,7 @@ static void ask_hosts(struct removal *order)
     if (refuse_absent(d, order, e))
         return;
     if (!is_ours(d, e) || waits_for_abroad(d, e))
-        remove_env(d, order);
+        remove_env(d, order, false);
     else if (!remote_ask_roster(d, &(struct roster_question){.env = e->def.id}, on_roster, order))
         rpc_busy(order->call);
 }

@@ -61,21 +61,37 @@ static bool has_host(const char *bridge)
     return found;
 }
 
-bool envs_exposes_lan(const struct env *e)
+unsigned envs_exposure_of_lan(const struct daemon *d, const struct env *e)
 {
-    return e && has_host(e->lan.bridge);
+    if (!e || !e->lan.bridge[0])
+        return 0;
+    return (has_host(e->lan.bridge) ? EXPOSES_LAN : 0U) |
+           (strcmp(e->lan.bridge, d->cfg.outside_bridge) ? 0U : EXPOSES_SHARED);
+}
+
+/* A head's second interface is in no environment, unless `outside-bridge` is declared. */
+static unsigned exposure_of_further(const struct daemon *d, const struct hv_description *g,
+                                    unsigned card)
+{
+    const struct vi_id *env = &g->vifs[card].environment;
+    const bool is_outside = card == 1 && vi_id_is_zero(env);
+    const struct env *e =
+        is_outside ? envs_by_declared(d, d->cfg.outside_bridge) : envs_by_id(d, env);
+    const unsigned found = envs_exposure_of_lan(d, e) & (envs_owner(e)[0] ? ~0U : EXPOSES_LAN);
+
+    return found | (is_outside && has_host(d->cfg.outside_bridge) ? EXPOSES_LAN : 0U);
 }
 
 unsigned envs_exposure(const struct daemon *d, const struct hv_description *g)
 {
     bool has_screen = g->type != HV_HVM && hv_option(g->options, "vfb0.devid=");
-    bool on_lan =
-        g->n_vifs > 1 && vi_id_is_zero(&g->vifs[1].environment) && has_host(d->cfg.outside_bridge);
+    unsigned of_lans = 0;
 
     for (unsigned i = 0; i < g->n_vifs; i++)
-        on_lan |= envs_exposes_lan(envs_by_id(d, &g->vifs[i].environment));
+        of_lans |= i ? exposure_of_further(d, g, i)
+                     : envs_exposure_of_lan(d, envs_by_id(d, &g->vifs[0].environment));
     return (has_screen || needs_root_qemu(d, g->type, g->disks, g->n_disks) ? EXPOSES_QEMU : 0U) |
-           (on_lan ? EXPOSES_LAN : 0U);
+           of_lans;
 }
 
 /* Its next start may differ from what it runs with. */
@@ -109,6 +125,11 @@ int envs_refuse_exposure(unsigned exposure, const char *guest, char *why, size_t
         return vi_fail(VI_EAUTH, why, cap,
                        "the owner of %s would be on the hosts' LAN: use a bridge without a host's "
                        "address, such as a VLAN's",
+                       guest);
+    if (exposure & EXPOSES_SHARED)
+        return vi_fail(VI_EAUTH, why, cap,
+                       "%s would be on a LAN with other owners' guests: an owner's bridge or VLAN "
+                       "can't be `outside-bridge`",
                        guest);
     return 0;
 }

@@ -1,4 +1,4 @@
-/* What would let an owner's guest take over a host. */
+/* What would let an owner's guest take over a host, or reach into another owner's LAN. */
 #ifndef PEER_ENVS_TENANTS_H
 #define PEER_ENVS_TENANTS_H
 
@@ -6,16 +6,17 @@
 
 /* These numbers are sent. */
 enum exposure {
-    EXPOSES_QEMU = 1, /* a QEMU serves it as root, so a bug in that opens the host */
-    EXPOSES_LAN = 2   /* it is on a bridge on which this host has an address */
+    EXPOSES_QEMU = 1,  /* a QEMU serves it as root, so a bug in that opens the host */
+    EXPOSES_LAN = 2,   /* it is on a bridge on which this host has an address */
+    EXPOSES_SHARED = 4 /* an owner's declared bridge is also the one for all clusters' heads */
 };
 
 /* Both return a mask of those, for this host. */
 unsigned envs_exposure(const struct daemon *d, const struct hv_description *g);
 unsigned envs_exposure_of(const struct daemon *d, const struct found_guest *g);
-/* Each of them alone: for a domain, and for an interface in the environment. */
+/* The same for a node's interface in the environment, which may be NULL. */
+unsigned envs_exposure_of_lan(const struct daemon *d, const struct env *e);
 bool envs_has_root_qemu(const struct daemon *d, const struct hv_guest *g);
-bool envs_exposes_lan(const struct env *e);
 
 /* Returns 0 for an empty mask, and else VI_EAUTH with why. */
 int envs_refuse_exposure(unsigned exposure, const char *guest, char *why, size_t cap);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/ethernet/bridged.h"
 
 #define LOOK_AGAIN                                                                                 \
     (5 * VI_SEC) /* the agent finds a new bridge, and mends what others have done                  \
@@ -94,6 +95,19 @@ void ethernet_declared_table(struct daemon *d)
 
 /* ---- the agent ---- */
 
+void ethernet_hear_lans_of(struct daemon *d, const struct datapath_saved *nodes, unsigned n)
+{
+    for (unsigned i = 0; i < envs_places(d); i++) {
+        struct declared *b = d->ethernet->declared[i];
+        if (!b)
+            continue;
+
+        b->has_saved = false;
+        for (unsigned k = 0; k < n; k++)
+            b->has_saved |= vi_id_equal(&nodes[k].env, &b->env);
+    }
+}
+
 static struct agent_bridge wanted_bridge(const struct declared *b, const struct env *e)
 {
     struct agent_bridge w = {.direct = e->lan.proved && !env_is_cardless(&e->def)};
@@ -101,7 +115,7 @@ static struct agent_bridge wanted_bridge(const struct declared *b, const struct 
     bool own = !host_guests(b->d)->known || e->local_guests > e->lan.guests;
     memcpy(w.name, e->lan.bridge, sizeof w.name);
     w.direct &= w.name[0] != '\0';
-    w.joined = w.direct && b->carry.place != CARRY_FAR && (e->lan.carries || own);
+    w.joined = w.direct && b->carry.place != CARRY_FAR && (e->lan.carries || own || b->has_saved);
     return w;
 }
 

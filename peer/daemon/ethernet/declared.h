@@ -32,7 +32,8 @@ struct declared {
     bool asking, answered;
     int err; /* of its latest answer */
     char problem[160];
-    vi_time again; /* when it is asked, although nothing has changed */
+    bool has_saved; /* the data path listens for nodes that the queue has saved here */
+    vi_time again;  /* when it is asked, although nothing has changed */
 
     struct proof proof;
     struct carry carry;

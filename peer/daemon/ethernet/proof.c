@@ -15,6 +15,7 @@
 
 #include "peer/base/bytes.h"
 #include "peer/base/fail.h"
+#include "peer/daemon/ethernet/bridged.h"
 
 #define EVERYBODY     0
 #define OFTEN         (500 * VI_MSEC)
@@ -170,6 +171,16 @@ bool proof_has_failed(const struct declared *b, vi_time now)
     return b->proof.socket && now - b->proof.since >= FAILS_IN;
 }
 
+bool ethernet_is_proving(const struct daemon *d, const struct env *e)
+{
+    const struct declared *b = declared_of(d, &e->def.id);
+
+    if (!b || !declared_is_settled(b, e))
+        return true;
+    return declared_has_port(b) &&
+           (!b->proof.socket || (!e->lan.proved && !proof_has_failed(b, daemon_now())));
+}
+
 /* ---- a guest that is offered ---- */
 
 static bool has_answered(const struct proof *p, const struct vi_id *host, vi_time since)
@@ -197,12 +208,10 @@ int ethernet_may_take(struct daemon *d, const struct env *e, const struct vi_id 
         return 0;
 
     snprintf(why, cap, "its environment isn't ready here yet; try again in a few seconds");
-    if (!b || !declared_is_settled(b, e) || (declared_has_port(b) && !b->proof.socket))
+    if (ethernet_is_proving(d, e))
         return VI_EAGAIN;
-    if (!declared_has_port(b))
+    if (!declared_has_port(b) || !e->lan.proved)
         return 0;
-    if (!e->lan.proved)
-        return proof_has_failed(b, now) ? 0 : VI_EAGAIN;
     if (has_answered(&b->proof, from, offered) || cannot_answer(b, from, offered))
         return 0;
 

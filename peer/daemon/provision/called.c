@@ -6,6 +6,7 @@
 
 #include "overlay/overlay.h"
 #include "peer/common/keeper/saved.h"
+#include "peer/daemon/ethernet/bridged.h"
 
 static void on_called(void *daemon, const struct vi_id *guest)
 {
@@ -43,4 +44,5 @@ void provision_listen_for_saved(struct daemon *d)
         else
             g->save.is_called = false;
     datapath_set_saved(d->datapath, nodes, n);
+    ethernet_hear_lans_of(d, nodes, n);
 }

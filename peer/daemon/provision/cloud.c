@@ -166,8 +166,10 @@ bool provision_cloud_suits_pvh(struct daemon *d, const struct env *e,
     struct provision_spec stored;
     size_t len;
 
-    if (e)
-        return provision_template(e, &stored) && !stored.hvm;
+    if (e && provision_template(e, &stored))
+        return !stored.hvm;
+    if (e && !e->def.bridge[0]) /* a bridge is declared before it has nodes */
+        return false;
 
     uint8_t *grub = read_grub(d, &len);
     bool has_grub = grub != NULL;

@@ -80,8 +80,9 @@ int provision_find_missing(struct provision *m, vi_time now, struct provision_jo
     if (err)
         return err;
 
-    j->spec.cluster =
-        j->spec.cloud && j->spec.net && !j->spec.on_lan && (j->item[0].head || j->census.taken[0]);
+    /* Without a key, any station of a LAN could pass for the head. */
+    j->spec.cluster = j->spec.cloud && j->spec.net && (j->spec.keyed || !j->spec.on_lan) &&
+                      (j->item[0].head || j->census.taken[0]);
     for (unsigned i = 0; i < j->n; i++)
         if (!j->census.taken[j->item[i].number])
             j->item[n++] = j->item[i];

@@ -8,6 +8,7 @@
 #include "peer/common/keeper/started.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/envs/tenants.h"
+#include "peer/daemon/ethernet/bridged.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/host/saved.h"
 
@@ -60,6 +61,14 @@ static void on_done(void *arg, int err, const char *detail)
     ended(arg, err, detail);
 }
 
+/* A guest that is made before the proof would miss the declared bridge until its next start. */
+static bool awaits_lan(const struct operation *o)
+{
+    const struct env *e = envs_by_id(o->d, &o->desc.vifs[0].environment);
+
+    return !o->kept && e && e->lan.bridge[0] && !e->lan.proved && ethernet_is_proving(o->d, e);
+}
+
 /* If only images are missing, they are fetched, and the core asks again. */
 static void on_checked(void *arg, int err, const char *detail)
 {
@@ -68,8 +77,11 @@ static void on_checked(void *arg, int err, const char *detail)
     char why[PROVISION_WHY];
     snprintf(why, sizeof why, "%s", lacks ? lacks : detail);
     err = lacks ? VI_EUNSUPPORTED : err;
-    if (!o->kept && envs_check_exposure(o->d, &o->desc, EXPOSES_LAN, why, sizeof why))
+    if (!o->kept &&
+        envs_check_exposure(o->d, &o->desc, EXPOSES_LAN | EXPOSES_SHARED, why, sizeof why))
         err = VI_EAUTH;
+    if (!err && awaits_lan(o))
+        err = vi_fail(VI_EAGAIN, why, sizeof why, "its host is still looking for the LAN");
     if (err == VI_ENOTFOUND && images_come(o, why, sizeof why))
         err = VI_EAGAIN;
     if (err || !guest_has_disks(&o->disks))

@@ -429,7 +429,10 @@ static void close_some(struct daemon *d, vi_time now)
             continue;
         c->err = e ? envs_remove(d, c->name, why, sizeof why) : 0;
         snprintf(c->why, sizeof c->why, "%s", c->err ? why : "");
-        c->over = (c->err != VI_ESTATE && c->err != VI_EAGAIN) || now >= c->until;
+        /* A host that lacks the LAN asks for it for some seconds after its last node has gone. */
+        bool may_pass =
+            c->err == VI_ESTATE || c->err == VI_EAGAIN || (c->err && e->lan.others_lack);
+        c->over = !may_pass || now >= c->until;
     }
 }
 

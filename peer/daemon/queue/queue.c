@@ -25,7 +25,7 @@ static bool terms(void *arg, const struct vi_id *id, struct turn_terms *out)
                                .priority = e->priority,
                                .shares = e->def.shares,
                                .has_rules = e->n_rules > 0,
-                               .stays_home = env_is_lan(&e->def) || e->attached};
+                               .stays_home = e->attached};
     if (e->grant.owner[0])
         vi_id_hash(&out->account, "violin account", e->grant.owner, strlen(e->grant.owner), "", 0);
 

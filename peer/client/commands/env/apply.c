@@ -553,6 +553,21 @@ static int with_guests(struct cli_client *c, const struct args *a, const struct 
     return CLI_OK;
 }
 
+/* The order is checked first, so that one which can't work declares nothing. */
+int cli_env_make_on_bridge(struct cli_client *c, const struct args *a, const struct envfile *f)
+{
+    struct cli_env_params p;
+    msgpack_object checked;
+    int err;
+    if (exists(c, f, &err))
+        return with_guests(c, a, f);
+
+    cli_write_env(&p, f, false, f->head, 1, (unsigned)f->guests, true);
+    if (!err)
+        err = cli_call(c, "env.make", p.param, &checked);
+    return err ? err : apply_file(c, a, f);
+}
+
 int cli_env_again(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
     double shares = a->shares ? strtod(a->shares, NULL) : 100;

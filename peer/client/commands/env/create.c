@@ -267,12 +267,10 @@ static int do_create(struct cli_client *c, struct args *a)
         !has_other_lists && !a->user_data && !a->gateway && !a->cdrom && !a->firmware &&
         !a->all_features)
         return create_empty(c, a, allow);
-    if (a->bridge)
-        return cli_usage("`--bridge` takes guests that exist. For new ones, first use `violin env "
-                         "create %s --bridge %s`, then this command without `--bridge`",
-                         a->arg[0], a->bridge);
     if ((err = cli_env_options(&f, a)) || (err = cli_env_more_options(&f, a)))
         return err;
+    if (a->bridge)
+        return cli_env_make_on_bridge(c, a, &f);
     cli_write_env(&p, &f, false, f.head, 1, (unsigned)f.guests, false);
     err = run_and_show(c, a, "env.make", p.param, NULL);
     return err == CLI_EXISTS ? cli_env_again(c, a, &f) : err;
@@ -469,8 +467,8 @@ const struct cli_command cli_env_create_commands[] = {
          "With `--bridge`, the guests on that bridge are the environment, on all hosts, and run on "
          "as they are. Give the command on a host that has the bridge. Other hosts use theirs once "
          "a frame has proved that it is the same LAN, and get that LAN over the overlay otherwise. "
-         "To make new guests there, use the command again without `--bridge`.\n"
-         "Without it, `--guests` and the options after that, the environment has no guests yet. "
+         "New guests of `--guests` are made on it, too.\n"
+         "Without `--guests` and the options after that, the environment has no guests yet. "
          "The command prints the line for the configuration files of guests that `xl create` "
          "makes.\n"
          "With them, violin makes the guests on the hosts that fit best: all of them or none, even "

@@ -60,6 +60,7 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
 
     h->takes_part = p.takes_part;
     h->hosting = p.hosting;
+    h->exposure = p.exposure;
     if (h->whole_domain)
         p = (struct roster_page){0};
     for (unsigned i = 0; i < p.n; i++) {

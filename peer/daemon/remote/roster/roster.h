@@ -29,8 +29,8 @@ struct roster_host {
     char domain[CERT_NAME_MAX + 1]; /* "": this one */
     bool whole_domain;              /* it stands for that domain, and has no rows */
     bool ends_trail;                /* a guest went there, and it doesn't say what became of it */
-    bool takes_part;                /* this and the next are from its page */
-    unsigned hosting, n_rows;
+    bool takes_part;                /* this and the next two are from its page */
+    unsigned hosting, exposure, n_rows;
 };
 
 struct roster_row {

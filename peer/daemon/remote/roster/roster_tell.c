@@ -363,6 +363,7 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
     const struct env *asked = is_foreign ? NULL : envs_by_id(d, &q.env);
     p.takes_part |= asked && envs_takes_part(asked);
     p.takes_part |= asked && keeper_count_made(d->keeper, &q.env); /* also right after a start */
+    p.exposure = asked && asked->lan.proved ? (uint8_t)envs_exposure_of_lan(d, asked) : 0;
     for (unsigned i = 0; i < p.n && !q.disks; i++)
         if (vi_id_is_zero(&p.entry[i].gone_to))
             add_details(d, &q, is_foreign, &p.entry[i]);

@@ -52,7 +52,8 @@ static const struct codec page_codec = CODEC(roster_page, CODEC_UNBOUNDED, F_TUP
     F_BOOL(roster_page, unknown),
     F_BOOL(roster_page, more),
     F_LIST(roster_page, entry, n, F_STRUCT(roster_page, entry[0], entry_codec)),
-    F_OPTIONAL(F_BOOL(roster_page, takes_part), F_ANY(roster_page, hosting)),
+    F_OPTIONAL(F_BOOL(roster_page, takes_part), F_ANY(roster_page, hosting),
+               F_OPTIONAL(F_ANY(roster_page, exposure))),
     F_LATER));
 /* clang-format on */
 

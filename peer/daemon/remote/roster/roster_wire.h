@@ -69,6 +69,7 @@ struct roster_page {
      * this domain do. A member is told the first, about the one environment that it asks for. */
     bool takes_part;
     uint32_t hosting;
+    uint8_t exposure; /* of that environment's LAN on this host: see envs_exposure_of_lan() */
 };
 
 /* Keeps the first entries behind `after`, in their order. What is added first about an id stays. */
