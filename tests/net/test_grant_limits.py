@@ -64,6 +64,7 @@ def a_refused_start_gives_no_run_time():
     """whether its node is missing, or its nodes can never fit the grant"""
     assert "no node job-7" in refused(owner("start 7 --run-time 30d", check=False))
     assert "lets 8 vCPUs run, but these nodes have 12" in refused(owner("start 1-3 --run-time 30d", check=False))
+    assert '"reason":"invalid"' in owner("start 1-3 --run-time 30d --json", check=False).stderr
     assert not run_time()
 
 

@@ -387,8 +387,11 @@ static void on_waited(void *arg, int err, const void *bytes, size_t len)
         char own[PROVISION_WHY];
         bool is_own = *vi_field_text(job, "refusal", own, sizeof own);
 
+        /* A batch system must tell nodes that can never run together from a passing failure. */
+        bool never_fits = vi_field_flag(job, "never_fits");
+
         vi_write_str(w, "error");
-        vi_write_error(w, code, VI_BY_CODE,
+        vi_write_error(w, never_fits ? VI_EINVAL : code, VI_BY_CODE,
                        is_own ? own
                               : sentence_for(vi_field_text(op, "kind", text, sizeof text), code));
     }

@@ -157,6 +157,7 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     put_text(w, "why", v->err || !c ? v->why : c->why);
     if (v->is_own_fault)
         put_text(w, "refusal", v->why);
+    put_flag(w, "never_fits", v->is_own_fault && v->err == VI_EREFUSED);
     if (v->until_s)
         put_uint(w, "until_s", v->until_s);
     put_uint(w, "done", v->done);

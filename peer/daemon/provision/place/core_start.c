@@ -279,7 +279,7 @@ static int check_grant(const struct provision *m, struct provision_job *j)
         return may_wait_for_grant(m, j) ? 0 : provision_check_vcpus(m, j, j->start.vcpus);
 
     j->is_own_fault = true;
-    return vi_fail(VI_EFULL, j->why, sizeof j->why,
+    return vi_fail(VI_EREFUSED, j->why, sizeof j->why,
                    "the grant of %s lets %u vCPUs run, but these nodes have %u: start fewer, or "
                    "have `--max-running-vcpus` raised",
                    j->name, most, j->start.all_vcpus);
