@@ -47,7 +47,9 @@ install: $(BUILD)/violin $(BUILD)/rounds.so
 	for f in $(patsubst deploy/%,%,$(wildcard $(addprefix deploy/examples/ansible/,*.* */*))); do \
 	    install -D -m 644 deploy/$$f $(DESTDIR)$(PREFIX)/share/violin/$$f || exit; done
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/violin/examples/slurm deploy/examples/slurm/slurm.env
-	install -m 755 deploy/examples/slurm/setup.sh $(DESTDIR)$(PREFIX)/share/violin/examples/slurm
+	install -m 755 deploy/examples/slurm/create.py $(DESTDIR)$(PREFIX)/share/violin/examples/slurm
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/violin/examples/slurm/guest $(wildcard deploy/examples/slurm/guest/*.*)
+	chmod 755 $(addprefix $(DESTDIR)$(PREFIX)/share/violin/examples/slurm/guest/,prolog.py setup.sh)
 	install -d $(DESTDIR)$(PREFIX)/share/violin/examples/monitoring
 	install -m 644 deploy/examples/monitoring/* $(DESTDIR)$(PREFIX)/share/violin/examples/monitoring
 	install -m 755 deploy/examples/cluster/*.sh $(DESTDIR)$(PREFIX)/share/violin/examples/cluster

@@ -92,11 +92,13 @@ check-ansible: need-ansible
 	$(Q)$(MAKE) faults
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 ansible "$(PYTHON) tests/net/check_ansible.py"
 
-# Two groups run the example's Slurm, and want more than the site has.
+# The Slurm example with Debian's Slurm: tests/slurm/README.md. QUICK=1 has fewer nodes, and leaves out what takes minutes.
 .PHONY: check-slurm
-check-slurm: need-slurm
+SLURM_QUICK := the_page mpi_ssh_and_accounts small_jobs_share_a_node scancel_withdraws_a_start a_job_that_never_fits_fails
+check-slurm: need-tests need-slurm
 	$(Q)$(MAKE) faults
-	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 slurm "$(PYTHON) tests/net/check_slurm.py"
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 slurm \
+	    "$(if $(QUICK),env NODES=10) $(PYTHON) tests/slurm/check_slurm.py $(or $(CASES),$(if $(QUICK),$(SLURM_QUICK)))"
 
 # Hosts on which Docker, NetworkManager and firewalld change the network, too.
 .PHONY: check-neighbours

@@ -24,7 +24,7 @@ COMMAND = re.compile(r"^(\w+)[#$] ((?:.*\\\n)*.*)\n((?:(?!\w+[#$] ).*\n)*)", re.
 # These change nothing, so they are repeated until the hosts have reached the state that the page shows.
 LOOKS = re.compile(r"(violin|violin -H \w+|ssh \S+) (status|members|guests|explain|todo|plan|history|events|doctor|show"
                    r"|queue|domains|usage|reachability|revocations|(cert|owners|env rule \w+)$"
-                   r"|\w+ (list|show|snapshots|protection|moves|file|points|replicas))\b")
+                   r"|\w+ (list|show|snapshots|protection|moves|file|points|replicas))\b|(squeue|sacct)\b")
 
 # Which of these lines appear depends on the machine's speed, so the manual leaves them out.
 PROGRESS = re.compile("^(?:" + "|".join([

@@ -17,8 +17,7 @@ SOURCES = "README.md deploy/doc/*.md deploy/reference/*.md xen/simulated/README.
 PAGES = [name for pattern in SOURCES for name in sorted(glob.glob(os.path.join(ROOT, pattern), recursive=True))]
 VALUES = {"COMMAND": "status", "MIB": "50", "ID": "0123abcd", "GUEST": "web-1", "HOST": "host2", "PEER": "host2",
           "ENV": "web", "NAME": "web", "SIZE": "1G", "~/.ssh/id_ed25519.pub": "id_ed25519.pub",
-          "ada.pub": "id_ed25519.pub", "bob.pub": "id_ed25519.pub", "2027-06-30": "tomorrow",
-          "owner.pub": "id_ed25519.pub", "start.key.pub": "id_ed25519.pub", "slurm.env": "web.env"}
+          "ada.pub": "id_ed25519.pub", "bob.pub": "id_ed25519.pub", "2027-06-30": "tomorrow"}
 # These change nothing, so a running peer can judge their arguments, too.
 SHOW = "history events members explain plan guests status todo reachability domains cert".split()
 # A sentence may name a command or an option without what it needs.

@@ -6,20 +6,24 @@ emulation would take long for them."""
 import glob
 import hashlib
 import os
+import pathlib
 import re
+import shlex
 import shutil
+import signal
 
 import cloud_image
 from cluster_lab import HEAD, PATIENCE, ClusterLab
+import logins
 from harness import main, test
 from lab import ROOT, run, wait_for
 from site_owners import places
 from sshd import read
 
-IN_IMAGE = "gcc libopenmpi-dev slurm-wlm-basic-plugins".split()
-IN_MIRROR = "munge slurmctld slurmd slurm-client nfs-kernel-server nfs-common".split()
-SIZES = {"slurm.env": {"guests = ": 2, "vcpus = ": 1, "memory = ": 1024, "cloud = ": '"debian:2G"'},
-         "setup.sh": {"NODES=": 2, "CPUS=": 1, "MEMORY=": 800}}
+IN_IMAGE = "gcc libopenmpi-dev libpmix-dev slurm-wlm-basic-plugins".split()
+IN_MIRROR = """munge slurmctld slurmd slurm-client slurmdbd mariadb-server libnss-extrausers nfs-kernel-server
+nfs-common""".split()
+SIZES = {"guests": 2, "vcpus": 1, "memory": 1024, "head-memory": 1024, "cloud": '"debian:3G"'}
 NODES = ["job-1", "job-2"]
 PROGRAM = r"""#include <mpi.h>
 #include <stdio.h>
@@ -75,16 +79,19 @@ lab = ClusterLab(image, "auto")
 host1 = lab.hosts[0]
 
 
-def copy_example():
-    folder = shutil.copytree(ROOT + "/deploy/examples/slurm", lab.dir + "/example")
-    shutil.copy(lab.key + ".pub", folder + "/owner.pub")
-    for name, sizes in SIZES.items():
-        text = read(path := f"{folder}/{name}")
-        for key, value in sizes.items():
-            text, n = re.subn(f"(?m)^{key}.*", f"{key}{value}", text)
-            assert n == 1, key
-        cloud_image.write(path, text)
-    return folder
+def create():
+    """create.py must find this lab's program, and the host key of its sshd."""
+    text = read(ROOT + "/deploy/examples/slurm/slurm.env")
+    for key, value in SIZES.items():
+        text, n = re.subn(f"(?m)^{key} = .*", f"{key} = {value}", text)
+        assert n == 1, key
+    cloud_image.write(lab.dir + "/slurm.env", text)
+    shutil.copy(lab.key + ".pub", lab.dir + "/ada.pub")
+    shutil.copy(lab.dir + "/host1-sshd.pub", lab.sshd.dir + "/etc/ssh/ssh_host_ed25519_key.pub")
+
+    logins.install(lab, login := pathlib.Path(lab.dir, "login"))
+    line = f"mount --bind {lab.sshd.dir}/etc/ssh /etc/ssh && {ROOT}/deploy/examples/slurm/create.py {lab.dir}/slurm.env"
+    run(login, "host1", "unshare --mount sh -c " + shlex.quote(line), timeout=PATIENCE)
 
 
 def route_ssh_to_host1():
@@ -105,63 +112,47 @@ def route_ssh_to_host1():
 
 
 def follow_guests():
-    """A machine runs while its simulated guest does, and the other way round."""
+    """A machine runs while its simulated guest does, and stands still while that is saved."""
     at = places(lab, "job")
     for name in sorted(at.keys() - lab.machines.keys()):
         lab.boot(name)
-
-    for name, machine in list(lab.machines.items()):
-        if name not in at:
-            lab.machines.pop(name).kill()
-        elif machine.poll() is not None:
-            assert machine.returncode == 0, name
-            at[name].sim(f"shutdown {name}")
+    for name, machine in lab.machines.items():
+        assert machine.poll() is None, name
+        machine.send_signal(signal.SIGCONT if name in at else signal.SIGSTOP)
 
 
 def until(what, condition):
     return wait_for(what, lambda: follow_guests() or condition(), PATIENCE, 5)
 
 
-def on_head_until(condition):
-    """Waits in one login, since each takes the head seconds."""
-    lab.head(f"until {condition}; do sleep 5; done")
+def nodes_are_saved():
+    return sorted(lab.machines) == NODES + ["job-head"] and list(places(lab, "job")) == ["job-head"]
 
 
 @test
-def the_nodes_install_slurm_and_power_off():
+def the_head_makes_its_nodes_and_saves_them():
     lab.serve_campus(os.path.dirname(image) + "/mirror")
     route_ssh_to_host1()
     host1.violin("image", "add", image, "--name", "debian", timeout=PATIENCE)
-    host1.violin("env", "apply", copy_example() + "/slurm.env", timeout=PATIENCE)
-    host1.violin("env", "grant", "job", "--owner", "ada", "--ssh-key", lab.key + ".pub")
-    assert sorted(places(lab, "job")) == NODES + ["job-head"]
+    create()
 
-    until("only the head runs", lambda: list(lab.machines) == ["job-head"])
+    until("both nodes are saved", nodes_are_saved)
     assert HEAD in lab.owner("show")
-    assert lab.head("sinfo -h -o '%N %t'") == "job-[1-2] idle~\n"
+    assert lab.head("sinfo -h -p batch -o '%N %t'") == "job-[1-2] idle\n"
 
 
 @test
-def sbatch_runs_mpi_from_the_shared_home():
-    """Slurm starts the nodes with the head's key"""
-    cloud_image.write(start_key := lab.dir + "/start.key.pub", lab.head("cat /etc/slurm/start.key.pub"))
-    host1.violin("env", "grant", "job", "--start-key", start_key, "--max-running-vcpus", "2")
-
-    lab.head("cat >sum.c && mpicc -o sum sum.c && printf '#!/bin/sh\\nmpirun ./sum\\n' >job.sh && "
+def srun_runs_mpi_from_the_shared_home():
+    lab.head("cat >sum.c && mpicc -o sum sum.c && printf '#!/bin/sh\\nsrun ./sum\\n' >job.sh && "
              "sbatch -N 2 --time 30 job.sh", input=PROGRAM)
-    until("the nodes start", lambda: sorted(lab.machines) == NODES + ["job-head"])
-    assert host1.json("env", "show", "job")["run_time_s"] == 1800
+    until("the nodes run", lambda: len(places(lab, "job")) == 3)
+    assert [job["run_time_s"] for job in host1.json("queue")["jobs"]] == [1800]
 
-    on_head_until('[ -z "$(squeue -h)" ]')
+    until("both nodes are saved", nodes_are_saved)
     said = lab.head("cat slurm-1.out")
     print(said, end="")
     assert sorted(said.splitlines()) == [f"{name} is rank {n}, and the sum is 42" for n, name in enumerate(NODES)]
-
-
-@test
-def idle_nodes_stop_and_none_is_down():
-    until("only the head runs", lambda: list(lab.machines) == ["job-head"])
-    assert not lab.head("sinfo -h -R")
+    assert lab.head("sacct -nPX -o State") == "COMPLETED\n" and not lab.head("sinfo -h -R")
 
 
 with lab:

@@ -134,7 +134,7 @@ check-cluster: need-cloud
 	$(Q)$(MAKE) all
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 cluster "$(PYTHON) tests/xen/check_cluster.py"
 
-# The same with the example's Slurm, which starts the nodes for an MPI job.
+# The same with the example's Slurm, which makes the nodes, and runs an MPI job on them.
 .PHONY: check-slurm-guests
 check-slurm-guests: need-cloud
 	$(Q)$(MAKE) all
