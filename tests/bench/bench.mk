@@ -14,6 +14,8 @@ bench-replica: need-disk-faults need-replica $(BUILD)/tests/action_probe
 bench-sleep: $(BUILD)/tests/nights
 bench-turns: $(BUILD)/tests/turns_cost
 $(BUILD)/tests/turns_cost: LDFLAGS += -Wl,--wrap=turn_book_tick
+bench-mpi: $(BUILD)/tests/bare_tunnel
+bench-mpi: export BARE := $(abspath $(BUILD)/tests/bare_tunnel)
 bench-overlay: $(BUILD)/tests/overlay_probe
 bench-tunnels: need-xen $(BUILD)/tests/tunnel_load
 bench-tunnels: export LOAD := $(abspath $(BUILD)/tests/tunnel_load)
@@ -30,7 +32,7 @@ $(BUILD)/tests/xl_stream: $(BUILD)/obj/tests/bench/xl_stream.o $(BUILD)/libvioli
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)
-$(BUILD)/tests/overlay_probe $(BUILD)/tests/line_relay $(BUILD)/tests/tunnel_load: $(BUILD)/tests/%: $(BUILD)/obj/tests/bench/%.o
+$(addprefix $(BUILD)/tests/,overlay_probe line_relay tunnel_load bare_tunnel): $(BUILD)/tests/%: $(BUILD)/obj/tests/bench/%.o
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^

@@ -1,37 +1,44 @@
 #!/usr/bin/env python3
-"""MPI programs between two guests: on a plain bridge, on the kernel's VXLAN, and on Violin.
+"""MPI programs between two guests: on a plain bridge, on a declared one, on VXLAN, and on Violin's overlay.
 
 Each guest has one rank of Open MPI over TCP, and each host one CPU. Ranks spin while they wait. The peers have only the
-priority that the package gives them. Xen's netback would add to every system.
+priority that the package gives them. Xen's netback would add to every system. The guests on the declared bridge have an
+owner, so their frames pass the hosts' filters. `bare` is bare_tunnel.c, which bounds any tunnel in user space.
 
 netpipe-64, netpipe-4k, netpipe-1m: one way of a message of that size, by NetPIPE.
 short: a step of LAMMPS with 4,000 atoms and short forces.
 pppm: a step with 1,728 ions, whose long forces take FFTs.
 pppm-1g: the same on links of 1 Gbit/s.
 
+A step's time is the first decile of all steps, which other work on the machine hardly changes. NAME-mean has their
+mean, and NAME-cpu the CPU time of one end of the tunnel.
+
 All systems run in turn in each round. ROUNDS=5 and CASES=netpipe,short,pppm,pppm-1g choose less. BESIDE=PROGRAM adds
 another build of Violin, as the system `beside`."""
 import contextlib
+import itertools
 import os
-import re
 import shutil
 import statistics
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 from packages import install
 from report import ROOT, Report
 
 sys.path.insert(0, f"{ROOT}/tests/net")
 from lab import Host, Lab, run, wait_for  # noqa: E402
-from lans import reaches  # noqa: E402
-from overlay_pairs import End  # noqa: E402
+from lans import Lan, reaches  # noqa: E402
+from overlay_pairs import End, Pair  # noqa: E402
 from overlay_systems import Veth, Vxlan  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS") or 5)
 PROGRAMS = {"openmpi-bin": "mpirun.openmpi", "netpipe-openmpi": "NPopenmpi", "lammps": "lmp"}
-AIMS = {"pppm": 2.2, "pppm-1g": 1.25, "netpipe-1m": 4}  # times VXLAN
+COMPARED_WITH = {"declared": "bridge", "bare": "vxlan", "violin": "vxlan", "beside": "vxlan"}
+AIMS = {("pppm", "declared"): 1.05, ("short", "violin"): 1.25, ("pppm", "violin"): 1.7, ("pppm-1g", "violin"): 1.25,
+        ("netpipe-1m", "violin"): 4}
 MESSAGES = {64: "netpipe-64", 4096: "netpipe-4k", 1 << 20: "netpipe-1m"}
 
 BOX = """units lj
@@ -59,6 +66,8 @@ kspace_style pppm 1e-3
 
 
 class System:
+    cable = "eth0"  # by which the guests' frames leave a host
+
     def __init__(self, lab: Lab, hosts: list[str], guests: list[End]) -> None:
         self.lab, self.hosts, self.guests = lab, hosts, guests
         for guest in guests:
@@ -86,18 +95,39 @@ class System:
                    "--bind-to", "none", "--host", f"{near.ip},{far.ip}", pinned, *words,
                    cwd=self.lab.dir, env=env, timeout=120).stdout
 
+    def cpu_ms(self) -> float:
+        """Returns what the processes that carry the frames have used so far, on each host."""
+        threads = [path for guest in self.guests for pid in guest.pids for path in Path(f"/proc/{pid}/task").iterdir()]
+        return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads) / 1e6 / len(self.guests)
+
     @contextlib.contextmanager
     def limited(self, rate: str) -> Iterator[None]:
         for ns in self.hosts:
-            run("tc", "-n", ns, *f"qdisc add dev eth0 root tbf rate {rate} burst 70k latency 50ms".split())
+            run("tc", "-n", ns, *f"qdisc add dev {self.cable} root tbf rate {rate} burst 70k latency 50ms".split())
         yield
         for ns in self.hosts:
-            run("tc", "-n", ns, *"qdisc del dev eth0 root".split())
+            run("tc", "-n", ns, *f"qdisc del dev {self.cable} root".split())
 
 
 # ---- the systems ----
 
-def of_kernel(lab: Lab, kind: type, net: int, mtu: int) -> System:
+class Bare(Pair):
+    name = "bare"
+    dev = ("tap0", "tap0")
+
+    def begin(self) -> None:
+        for i in 0, 1:
+            urgent = "taskset", "-c", i, "chrt", "-f", 1
+            self.spawn(i, *urgent, os.environ["BARE"], "tap0", self.under[i], self.under[1 - i])
+
+    def plug(self) -> list[End]:
+        guests = super().plug()
+        for guest in guests:
+            run("ip", "-n", guest.ns, "link", "set", "eth0", "gso_max_size", 60000)
+        return guests
+
+
+def of_pair(lab: Lab, kind: type, net: int, mtu: int) -> System:
     pair = kind(lab, net, mtu)
     pair.begin()
     return System(lab, pair.ns, pair.plug())
@@ -108,16 +138,37 @@ def pin(pid: int, cpu: int) -> None:
         os.sched_setaffinity(thread, {cpu})
 
 
-def of_violin(lab: Lab, name: str, net: int, hosts: list[Host]) -> System:
-    bridge = hosts[0].json("env", "create", name)["bridge"]
-    guests = [End(f"{lab.prefix}g-{name}{i}", f"10.81.{net}.{i + 1}") for i in (0, 1)]
+def with_guests(lab: Lab, name: str, net: int, hosts: list[Host], bridge: str) -> System:
+    guests = [End(f"{lab.prefix}g-{name}{i}", f"10.81.{net}.{i + 1}", [h.pid_of("peer-child")])
+              for i, h in enumerate(hosts)]
     for i, h in enumerate(hosts):
         lab.guest(h, f"{name}{i}", guests[i].ip, bridge)
-        pin(h.pid_of("peer-child"), i)
+        pin(guests[i].pids[0], i)
+    return System(lab, [h.ns for h in hosts], guests)
 
-    system = System(lab, [h.ns for h in hosts], guests)
-    wait_for("the path's MTU is found", lambda: reaches(guests[0].ns, guests[1].ip)
+
+def of_violin(lab: Lab, name: str, net: int, hosts: list[Host]) -> System:
+    system = with_guests(lab, name, net, hosts, hosts[0].json("env", "create", name)["bridge"])
+    wait_for("the path's MTU is found", lambda: reaches(system.guests[0].ns, system.guests[1].ip)
              and all(h.json("env", "show", name)["paths"][0]["found"] for h in hosts))
+    return system
+
+
+def of_declared(lab: Lab, name: str, net: int, hosts: list[Host]) -> System:
+    lan = Lan(lab, "lan", f"10.81.{net}.50")
+    for h in hosts:
+        lan.bridge(h, "ranks")
+    hosts[0].order("env", "create", name, "--bridge", "ranks")
+    wait_for("both hosts have the LAN",
+             lambda: all(h.json("env", "show", name)["lan"]["state"] == "direct" for h in hosts))
+    system = with_guests(lab, name, net, hosts, "ranks")
+    system.cable = "lan0"
+
+    run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key := f"{lab.dir}/owner")
+    hosts[0].order("env", "grant", name, "--owner", "ada", "--ssh-key", f"{key}.pub", "--include", f"{name}0,{name}1")
+    for h in hosts:
+        wait_for("the filter stands",
+                 lambda h=h: run("ip", "netns", "exec", h.ns, *"nft list table bridge violin-owners".split()))
     return system
 
 
@@ -130,19 +181,26 @@ def netpipe(system: System) -> dict[str, float]:
     return {name: 1e3 * seconds[size] for size, name in MESSAGES.items()}
 
 
-def lammps(system: System, script: str, steps: int) -> float:
-    said = system.mpirun("lmp", "-in", system.write("lammps", f"{script}run {steps}\n"), "-log", "none", "-nocite")
-    return 1e3 * float(re.findall(r"Loop time of (\S+)", said)[0]) / steps
+def lammps(system: System, name: str, script: str, steps: int) -> dict[str, float]:
+    script += f'fix clock all print 1 "$(cpu)" file clock screen no\nrun {steps}\n'
+    cpu_before = system.cpu_ms()
+    system.mpirun("lmp", "-in", system.write("lammps", script), "-log", "none", "-nocite")
+    with open(f"{system.lab.dir}/clock") as f:
+        ends = [1e3 * float(line) for line in f if not line.startswith("#")]
+
+    lengths = [end - before for before, end in itertools.pairwise(ends)]
+    return {name: statistics.quantiles(lengths, n=10)[0], f"{name}-mean": statistics.mean(lengths),
+            f"{name}-cpu": (system.cpu_ms() - cpu_before) / steps}
 
 
 def pppm_1g(system: System) -> dict[str, float]:
     with system.limited("1gbit"):
-        return {"pppm-1g": lammps(system, IONS, 60)}
+        return lammps(system, "pppm-1g", IONS, 60)
 
 
 CASES: dict[str, Callable[[System], dict[str, float]]] = {
-    "netpipe": netpipe, "short": lambda s: {"short": lammps(s, ATOMS, 300)},
-    "pppm": lambda s: {"pppm": lammps(s, IONS, 80)}, "pppm-1g": pppm_1g}
+    "netpipe": netpipe, "short": lambda s: lammps(s, "short", ATOMS, 300),
+    "pppm": lambda s: lammps(s, "pppm", IONS, 80), "pppm-1g": pppm_1g}
 
 
 def stay_in_one_session() -> None:
@@ -156,15 +214,16 @@ def stay_in_one_session() -> None:
 def measure(cases: list[str]) -> dict[tuple[str, str], list[float]]:
     beside = os.environ.get("BESIDE")
     values: dict[tuple[str, str], list[float]] = {}
-    with Lab(hosts=4 if beside else 2, settings={"mode": "observe"}) as lab:
-        for h in lab.hosts[2:]:
+    with Lab(hosts=6 if beside else 4, settings={"mode": "observe"}) as lab:
+        for h in lab.hosts[4:]:
             h.program = beside
         lab.form()
         lab.under_mtu = 1500
-        systems = {"bridge": of_kernel(lab, Veth, 1, 1500), "vxlan": of_kernel(lab, Vxlan, 2, 1450),
-                   "violin": of_violin(lab, "violin", 3, lab.hosts[:2])}
+        systems = {"bridge": of_pair(lab, Veth, 1, 1500), "declared": of_declared(lab, "declared", 2, lab.hosts[:2]),
+                   "vxlan": of_pair(lab, Vxlan, 3, 1450), "bare": of_pair(lab, Bare, 4, 1500),
+                   "violin": of_violin(lab, "violin", 5, lab.hosts[2:4])}
         if beside:
-            systems["beside"] = of_violin(lab, "beside", 4, lab.hosts[2:])
+            systems["beside"] = of_violin(lab, "beside", 6, lab.hosts[4:])
 
         for _ in range(ROUNDS):
             for case in cases:
@@ -189,14 +248,15 @@ def main() -> None:
     for (case, system), runs in sorted(values.items()):
         report.add(case, system, "ms", "ms", runs)
 
-    ratios = [{"case": case, "system": system, "at_most": AIMS.get(case),
-               "by_vxlan": round(statistics.median(a / b for a, b in zip(runs, values[case, "vxlan"])), 2)}
-              for (case, system), runs in sorted(values.items()) if system in ("violin", "beside")]
+    ratios = [{"case": case, "system": system, "compared_with": other, "at_most": AIMS.get((case, system)),
+               "ratio": round(statistics.median(a / b for a, b in zip(runs, values[case, other])), 2)}
+              for (case, system), runs in sorted(values.items())
+              if (other := COMPARED_WITH.get(system)) and not case.endswith("-cpu")]
     report.notes = {"definitions": __doc__, "ratios": ratios}
     report.write()
     for r in ratios:
         aim = f"; the aim is at most {r['at_most']}" if r["at_most"] else ""
-        print("{case}, {system}: {by_vxlan} times VXLAN".format(**r) + aim)
+        print("{case}, {system}: {ratio} times {compared_with}".format(**r) + aim)
 
 
 if __name__ == "__main__":
