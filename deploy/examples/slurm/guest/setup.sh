@@ -136,8 +136,8 @@ END
 # Lets Slurm requeue the jobs that ran on this node before it rebooted. It comes back as soon as its slurmd registers.
 report_boot() {
     [ ! -e /run/violin-slurm-booted ] || return 0
-    # If such a job came here again, its MPI step would fail on the sockets that it has left.
-    find /var/lib/slurm/slurmd -type s -delete
+    # If such a job came here again, its MPI step would fail on the files that it has left.
+    find /var/lib/slurm/slurmd -mindepth 1 -delete
     jobs=$(squeue -h -t RUNNING,COMPLETING -w "$(hostname -s)" -o %A)
     [ -z "$jobs" ] || scontrol update NodeName="$(hostname -s)" State=DOWN Reason="it has rebooted"
     touch /run/violin-slurm-booted
