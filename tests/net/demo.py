@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""demo.py: the main job before your eyes. Three parallel jobs overload a site, once with Violin and once without.
+"""demo.py: the main job before your eyes. Five parallel jobs overload a site, once with Violin and once without.
 
 Each host is a network namespace that runs the real program; guests are namespaces on the hosts' real TAPs and bridges.
 Only the hypervisor below is simulated. This script orders the jobs and sets their load, and the peers decide
 everything else. KEEP=1 leaves the hosts running."""
 import concurrent.futures
 import contextlib
+import dataclasses
 import json
 import math
 import os
@@ -28,7 +29,7 @@ PAGE_PORT = 7412
 COLOUR = sys.stdout.isatty() and not os.environ.get("NO_COLOR")
 BOLD, FAINT, RED, GREEN, YELLOW, BLUE, MAGENTA, CYAN = 1, 2, 31, 32, 33, 34, 35, 36
 SHOWN = {"balloon": GREEN, "turn": YELLOW, "moved": BLUE, "failed": RED}
-CELLS = {"a": BLUE, "b": GREEN, "c": MAGENTA, SHARED_CELL: RED}
+CELLS = {"a": BLUE, "b": GREEN, "c": MAGENTA, "d": YELLOW, SHARED_CELL: RED}
 READER = os.environ.get("SUDO_USER", "root")  # The page answers only root and the user that it runs as.
 SETTINGS = {"evaluation-period": 1, "settle-time": 0, "env-cooldown": 0, "log-level": "info",
             "web-user": "daemon" if READER == "root" else READER}
@@ -37,13 +38,16 @@ PATIENCE = 120  # seconds
 HOME, AWAY = "lab.example.org", "away.example.org"
 # host1 to host4 are at home, and host5 is away. The last two play host1 and host2 without Violin's help.
 HOSTS = {n: {"mode": "auto"} for n in range(1, 5)} | {5: {"mode": "auto", "cpus": 2 * VCPUS}, 6: {}, 7: {}}
-ALICE, BOB, CAROL = JOBS = [Job("alice", 2, 30, "5m", 0), Job("bob", 2, 16, "2m", 5), Job("carol", 1, 4, "30s", 16)]
+ALICE, BOB, CAROL, CAROLS_SECOND, DAVE = JOBS = [
+    Job("alice", 2, 30, "10m", 0), Job("bob", 2, 20, "5m", 5, memory_mib=2560), Job("carol", 1, 4, "30s", 15, node=1),
+    Job("carol", 1, 3, "20s", 16, node=2), Job("dave", 1, 4, "30s", 22, memory_mib=2560)]
 ALICE_GUEST = {"vcpus": VCPUS, "memory": 256, "maxmem": 512, "used": 100, "cpu": 1, "reporter": "agent"}
 GROWS_TO = 350  # MiB
 CHAPTERS = {
     "alice": f"1. Alice's job has all {2 * VCPUS} CPUs of the lab, and alice-1 grows as soon as it needs memory.",
     "bob": "2. Bob's job is shorter, so it comes first. Alice's cluster moves to the other domain.",
-    "carol": "3. Carol's job is shorter still, and takes its turn at once."}
+    "carol[1]": "3. Carol starts two short jobs in one cluster. Each takes its own turn at once, and Bob's is parked.",
+    "dave": "4. Dave's short job needs the memory that Bob's has, so that is saved to disk for it."}
 
 
 def paint(text: str, code: int) -> str:
@@ -102,7 +106,7 @@ class Demo:
                 continue
             is_new = all(gist(e) != gist(earlier) for earlier in self.events)
             self.events.append(e | {"host": host.name})
-            if is_new:
+            if is_new and "has ended" not in e["text"]:  # the table has those times
                 self.say(f"{paint(host.name, CYAN)}  {paint(e['text'], SHOWN[e['kind']])}")
 
     # ---- before the jobs ----
@@ -129,10 +133,15 @@ class Demo:
             wait_for(f"{host.name} knows alice", lambda: host.json("env", "list"), PATIENCE)
             self.lab.guest(host, node, bridge=bridge, ip=f"10.9.0.{n}" if site.takes_turns else None, **ALICE_GUEST)
 
+    def set_up_carol(self, site: Site) -> None:
+        site.start(dataclasses.replace(CAROL, guests=2, node=0))
+        site.hosts[0].order("env", "stop", CAROL.name)
+
     def set_up(self, pool: concurrent.futures.Executor) -> None:
         chapter(f"Simulated hosts run the real program. A lab has two of {VCPUS} CPUs in service, and another domain "
                 "lends host5.")
         self.set_up_domains(pool)
+        list(pool.map(self.set_up_carol, (self.site, self.plain)))
         for site in self.site, self.plain:
             self.set_up_alice(site)
         for host in self.site.hosts:
@@ -147,24 +156,29 @@ class Demo:
 
     # ---- the jobs ----
 
+    def is_ready_for(self, job: Job) -> bool:
+        """Keeps the chapters in their order on a slow machine."""
+        if job is DAVE:
+            return {CAROL.label, CAROLS_SECOND.label} <= self.site.took_s.keys()
+        return job in (ALICE, BOB) or bool(self.site.done_s.get(BOB.label))
+
     def play(self, site: Site, job: Job) -> None:
         time.sleep(max(0.0, job.ordered_s - site.now()))
+        while site.takes_turns and not site.is_over and not self.is_ready_for(job):
+            time.sleep(TICK)
+        if site.takes_turns and job.label in CHAPTERS:
+            chapter(CHAPTERS[job.label])
         if site.takes_turns:
-            chapter(CHAPTERS[job.name])
-            self.say(f"{job.name} orders {job.guests * VCPUS} CPUs with `--run-time {job.run_time}`")
+            self.say(f"{job.label} orders {job.guests * VCPUS} CPUs with `--run-time {job.run_time}`")
 
         if job is ALICE:
             site.load("alice-1", f"used={GROWS_TO if site.takes_turns else ALICE_GUEST['used']}")
         else:
-            site.make(job)
+            site.start(job)
         site.run(job)
 
-        if site.is_over:
-            return
-        if site.takes_turns:
-            self.say(f"{job.name}'s job has ended")
-        if job is not ALICE:
-            site.hosts[0].order("env", "stop", job.name)
+        if job is not ALICE and not site.is_over:
+            site.stop(job)
 
     def play_all(self, pool: concurrent.futures.Executor) -> None:
         self.site.began = self.plain.began = time.monotonic()
@@ -179,7 +193,7 @@ class Demo:
     # ---- afterwards ----
 
     def draw(self) -> None:
-        seconds = math.ceil(max(job.ordered_s + site.took_s[job.name] for site in (self.site, self.plain)
+        seconds = math.ceil(max(job.ordered_s + site.took_s[job.label] for site in (self.site, self.plain)
                                 for job in JOBS))
         chapter(f"Who ran where, second by second; {SHARED_CELL} is a host that jobs share")
         for title, site in ("with Violin", self.site), ("without", self.plain):
@@ -195,9 +209,9 @@ class Demo:
         self.draw()
 
         chapter("From each job's order to its end")
-        print("  JOB     WORK  WITH VIOLIN  WITHOUT")
+        print("  JOB       WORK  WITH VIOLIN  WITHOUT")
         for job in JOBS:
-            print(f"  {job.name:6} {job.work_s:3.0f} s {took[job.name]:10.0f} s {plain[job.name]:6.0f} s")
+            print(f"  {job.label:8} {job.work_s:3.0f} s {took[job.label]:10.0f} s {plain[job.label]:6.0f} s")
         print(f"  The connection {'BROKE' if c['broken'] else 'held'}: {c['answered']} messages were answered, and the "
               f"longest silence was {c['longest_gap_ms']:.0f} ms.")
         return not c["broken"] and {e["kind"] for e in self.events} >= {"balloon", "turn", "moved"}

@@ -22,9 +22,15 @@ class Job:
     work_s: float  # on CPUs of its own
     run_time: str  # its owner's estimate
     ordered_s: float  # after the start of the demo
+    memory_mib: int = 256  # of each node
+    node: int = 0  # if it is only this node of a cluster that exists
+
+    @property
+    def label(self) -> str:
+        return f"{self.name}[{self.node}]" if self.node else self.name
 
     def nodes(self) -> list[str]:
-        return [f"{self.name}-{n}" for n in range(1, self.guests + 1)]
+        return [f"{self.name}-{n}" for n in ([self.node] if self.node else range(1, self.guests + 1))]
 
 
 def listed(host: Host) -> list[dict[str, str]]:
@@ -52,20 +58,27 @@ class Site:
             if any(g["name"] == guest and g["state"] == "running" for g in listed(host)):
                 host.sim(f"load {guest} {words}")
 
-    def make(self, job: Job) -> None:
-        estimate = ["--run-time", job.run_time] if self.takes_turns else []
-        self.hosts[0].order("env", "create", job.name, "--guests", job.guests, "--vcpus", VCPUS, "--memory", 256,
-                            "--kernel", "vmlinuz", *estimate)
+    def start(self, job: Job) -> None:
+        """Without turns, an order that lacks memory is refused, so it is repeated."""
+        words = ["start", job.name, job.node] if job.node else [
+            "create", job.name, "--guests", job.guests, "--vcpus", VCPUS, "--memory", job.memory_mib,
+            "--kernel", "vmlinuz"]
+        words += ["--run-time", job.run_time] * self.takes_turns
+        while self.hosts[0].order("env", *words, check=self.takes_turns).returncode and not self.is_over:
+            time.sleep(1)
+
+    def stop(self, job: Job) -> None:
+        self.hosts[0].order("env", "stop", job.name, *([job.node] if job.node else []))
 
     def run(self, job: Job) -> None:
         """Returns when its work is done."""
         for node in job.nodes():
             self.load(node, f"cpu={100 * VCPUS}")
-        self.done_s[job.name] = 0
-        while self.done_s[job.name] < job.work_s and not self.is_over:
+        self.done_s[job.label] = 0
+        while self.done_s[job.label] < job.work_s and not self.is_over:
             time.sleep(TICK / 4)
 
-        self.took_s[job.name] = self.now() - job.ordered_s
+        self.took_s[job.label] = self.now() - job.ordered_s
         for node in job.nodes():
             self.load(node, "cpu=1")
 
@@ -80,8 +93,8 @@ class Site:
                 self.used[host, int(self.now())][g["name"].split("-")[0]] += seconds
 
         for job in jobs:
-            if job.name in self.done_s:
-                self.done_s[job.name] += min(got[node] for node in job.nodes()) / VCPUS
+            if job.label in self.done_s:
+                self.done_s[job.label] += min(got[node] for node in job.nodes()) / VCPUS
 
     def cell(self, host: Host, second: int) -> str:
         used = self.used[host, second]

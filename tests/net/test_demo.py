@@ -38,6 +38,7 @@ def shown() -> None:
         assert {e["subject"] for e in events if e["kind"] == "moved"} == {"alice-1", "alice-2"}, events
         parked = {(e["subject"], e["words"]["for"]) for e in events if "for" in e.get("words", {})}
         assert parked >= {("alice", "bob"), ("bob", "carol")}, events
+        assert any(e["subject"].startswith("bob") and "saved" in e["text"] for e in events), events
 
         examples.play(examples.MANUAL / "tutorial.md", lambda host, line: type_at(demo.LOGIN, host, line, ROOT))
         metrics = re.search(r"http://\S+/", kept)[0] + "metrics"
