@@ -1,6 +1,6 @@
-/* The kernel writes a file behind the packer's back, and reads it ahead of the unpacker. So the
+/* A spool writes a file behind the packer's back, and reads it ahead of the unpacker. So the
  * storage and the CPU work at once, and the packer compresses only while it waits for the storage.
- * What is done with leaves the page cache at once. */
+ */
 #include "peer/root/saved/file.h"
 
 #include <errno.h>
@@ -16,10 +16,9 @@
 #include "overlay/pack/unpacker.h"
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
+#include "peer/root/saved/spool.h"
 #include "xen/stream/pages.h"
 
-/* The page cache is steered in aligned steps, since it drops only whole folios. */
-#define STEP (UINT64_C(2) << 20)
 /* The host's own state and its sparse disks may share the file system, and keep this much of it. */
 #define RESERVE_PARTS 20
 #define RESERVE_MOST  (UINT64_C(2) << 30)
@@ -42,11 +41,6 @@ uint64_t saved_free_bytes(int fd)
     return available > reserve ? available - reserve : 0;
 }
 
-static void advise(int file, uint64_t at, uint64_t len, int advice)
-{
-    (void)posix_fadvise(file, (off_t)at, (off_t)len, advice);
-}
-
 /* ---- writing ---- */
 
 struct writer {
@@ -55,7 +49,7 @@ struct writer {
     struct saved_seal *seal;
     struct packer *packer;
     struct effort effort;
-    uint64_t started, stored; /* the storage has been given so many bytes, and has taken so many */
+    struct spool spool;
 };
 
 static int write_failed(char *why)
@@ -65,41 +59,22 @@ static int write_failed(char *why)
     return FAIL(VI_EIO, "the file for its memory can't be written: %s", strerror(errno));
 }
 
-/* Returns false if the storage has failed, which a later fsync() wouldn't report again. */
-static bool write_behind(struct writer *w)
-{
-    const unsigned waits =
-        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-
-    for (; w->started + STEP <= w->seal->file_bytes; w->started += STEP)
-        if (sync_file_range(w->file, (off_t)w->started, STEP, SYNC_FILE_RANGE_WRITE))
-            return false;
-
-    for (; w->started - w->stored > SAVED_CACHED - 2 * STEP; w->stored += STEP) {
-        vi_time began = vi_clock_boottime();
-
-        if (sync_file_range(w->file, (off_t)w->stored, STEP, waits))
-            return false;
-        effort_waited(&w->effort, vi_clock_boottime() - began, true);
-        effort_delivered(&w->effort, STEP, 1);
-        advise(w->file, w->stored, STEP, POSIX_FADV_DONTNEED);
-    }
-    return true;
-}
-
 static int write_chunk(struct writer *w, const struct pack_message *m, char *why)
 {
     uint8_t head[SAVED_RECORD_HEAD];
-    const uint64_t at = w->seal->file_bytes, len = sizeof head + m->len;
+    const uint64_t len = sizeof head + m->len, ended = w->spool.ended;
+    const vi_time waited = w->spool.waited;
 
-    if (at + len > w->from->room || saved_free_bytes(w->file) < len)
+    if (w->seal->file_bytes + len > w->from->room || saved_free_bytes(w->file) < len)
         return FAIL(VI_EFULL, NO_SPACE);
 
     saved_record_begin(head, &w->seal->last_checksum, m->bytes, m->len);
     w->seal->file_bytes += len;
-    if (!file_write_all_at(w->file, head, sizeof head, at) ||
-        !file_write_all_at(w->file, m->bytes, m->len, at + sizeof head) || !write_behind(w))
+    if (!spool_write(&w->spool, head, sizeof head) || !spool_write(&w->spool, m->bytes, m->len))
         return write_failed(why);
+
+    effort_waited(&w->effort, w->spool.waited - waited, true);
+    effort_delivered(&w->effort, (w->spool.ended - ended) * SPOOL_STEP, 1);
     return 0;
 }
 
@@ -132,8 +107,8 @@ int saved_file_write(int file, const struct saved_source *from, struct saved_sea
     effort_init(&w.effort, vi_clock_boottime(), 0, 0);
     w.packer =
         packer_new(&(struct pack_options){.packs = true, .blocks = &stream_pages}, &w.effort);
-    if (!w.packer)
-        return FAIL(VI_ENOMEM, "out of memory");
+    if (!spool_open_to_write(&w.spool, file, SAVED_CHUNKS_AT) || !w.packer)
+        err = FAIL(VI_ENOMEM, "out of memory");
 
     spares_open();
     while (!err && !packer_is_done(w.packer)) {
@@ -147,6 +122,10 @@ int saved_file_write(int file, const struct saved_source *from, struct saved_sea
             err = into ? read_stream(&w, into, room, why) : FAIL(VI_ENOMEM, "out of memory");
         spares_give(m);
     }
+    if (!err && !spool_flush(&w.spool))
+        err = write_failed(why);
+
+    spool_close(&w.spool);
     packer_free(w.packer);
     spares_close();
     return err;
@@ -164,22 +143,19 @@ int saved_file_seal(int file, const struct saved_seal *seal, const struct saved_
 
     if (!file_write_all_at(file, front, head ? sizeof front : SAVED_SEAL, 0) || fdatasync(file))
         return write_failed(why);
-    advise(file, 0, 0, POSIX_FADV_DONTNEED);
+    (void)posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED);
     return 0;
 }
 
 /* ---- reading ---- */
 
-/* Returns 0 or an error. A file that ends too early is damaged, but a failing drive may recover. */
-static int read_at(int file, void *into, size_t len, uint64_t at, char *why)
+/* A file that ends before `end` is damaged, but a failing drive may recover. */
+static int read_failed(int file, uint64_t end, char *why)
 {
+    const int cause = errno;
     struct stat st;
 
-    if (file_read_all_at(file, into, len, at))
-        return 0;
-
-    const int cause = errno;
-    if (!fstat(file, &st) && at + len > (uint64_t)st.st_size)
+    if (!fstat(file, &st) && end > (uint64_t)st.st_size)
         return FAIL(VI_EPROTO, DAMAGED ": it is too short");
     return FAIL(VI_EIO, "the file with its memory can't be read: %s", strerror(cause));
 }
@@ -188,12 +164,11 @@ int saved_file_open(int file, struct saved_seal *seal, struct saved_head *head, 
 {
     uint8_t front[SAVED_CHUNKS_AT];
     struct stat st;
-    int err = read_at(file, front, sizeof front, 0, why);
 
-    if (err)
-        return err;
+    if (!file_read_all_at(file, front, sizeof front, 0))
+        return read_failed(file, sizeof front, why);
 
-    err = saved_front_decode(seal, head, front);
+    int err = saved_front_decode(seal, head, front);
     if (err == VI_EVERSION)
         return FAIL(err, "a later release of Violin has saved it");
     if (err)
@@ -209,16 +184,8 @@ struct reader {
     struct unpacker *unpacker;
     uint8_t *chunk;
     uint64_t at, checksum, sent;
-    uint64_t dropped, asked; /* the page cache has what lies between these */
+    struct spool spool;
 };
-
-static void read_ahead(struct reader *r)
-{
-    for (; r->dropped + STEP <= r->at; r->dropped += STEP)
-        advise(r->file, r->dropped, STEP, POSIX_FADV_DONTNEED);
-    for (; r->asked < r->dropped + SAVED_CACHED && r->asked < r->seal->file_bytes; r->asked += STEP)
-        advise(r->file, r->asked, STEP, POSIX_FADV_WILLNEED);
-}
 
 static int damaged_here(const struct reader *r, char *why)
 {
@@ -242,22 +209,29 @@ static int unpack_chunk(struct reader *r, size_t len, char *why)
     return unpacker_may_end(r->unpacker) ? 0 : damaged_here(r, why);
 }
 
+static int take(struct reader *r, uint8_t *into, size_t len, char *why)
+{
+    if (r->at + len > r->seal->file_bytes)
+        return damaged_here(r, why);
+    if (!spool_read(&r->spool, into, len))
+        return read_failed(r->file, r->seal->file_bytes, why);
+
+    r->at += len;
+    return 0;
+}
+
 static int read_chunk(struct reader *r, char *why)
 {
     uint8_t head[SAVED_RECORD_HEAD];
-    int err = read_at(r->file, head, sizeof head, r->at, why);
+    int err = take(r, head, sizeof head, why);
 
     if (err)
         return err;
 
     const size_t len = saved_record_length(head);
-    r->at += sizeof head;
-    if (len > SAVED_CHUNK_MAX || r->at + len > r->seal->file_bytes)
-        return damaged_here(r, why);
-    if ((err = read_at(r->file, r->chunk, len, r->at, why)) != 0)
+    if ((err = len > SAVED_CHUNK_MAX ? damaged_here(r, why) : take(r, r->chunk, len, why)) != 0)
         return err;
 
-    r->at += len;
     const bool is_last = r->at == r->seal->file_bytes;
     if (!saved_record_is_intact(head, &r->checksum, r->chunk) ||
         (is_last && r->checksum != r->seal->last_checksum))
@@ -273,16 +247,15 @@ int saved_file_read(int file, const struct saved_seal *seal, int stream, char *w
                        .unpacker = unpacker_new(&(struct unpack_options){0}, -1),
                        .chunk = malloc(SAVED_CHUNK_MAX),
                        .at = SAVED_CHUNKS_AT};
-    int err = r.unpacker && r.chunk ? 0 : FAIL(VI_ENOMEM, "out of memory");
+    const bool is_open = spool_open_to_read(&r.spool, file, SAVED_CHUNKS_AT, seal->file_bytes);
+    int err = is_open && r.unpacker && r.chunk ? 0 : FAIL(VI_ENOMEM, "out of memory");
 
-    while (!err && r.at < seal->file_bytes) {
-        read_ahead(&r);
+    while (!err && r.at < seal->file_bytes)
         err = read_chunk(&r, why);
-    }
     if (!err && r.sent != seal->stream_bytes)
         err = damaged_here(&r, why);
 
-    advise(file, 0, 0, POSIX_FADV_DONTNEED);
+    spool_close(&r.spool);
     unpacker_free(r.unpacker);
     free(r.chunk);
     return err;

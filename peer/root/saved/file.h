@@ -6,8 +6,6 @@
 #include "peer/root/saved/format.h"
 
 #define SAVED_WHY 256
-/* Bytes of a file that may be in the page cache. */
-#define SAVED_CACHED (16 << 20)
 
 /* Returns how many bytes saved guests may still take of the file system on which fd is. */
 uint64_t saved_free_bytes(int fd);

@@ -18,6 +18,11 @@
 #define REPLACES   __attribute__((visibility("default")))
 #define XENS(name) (__extension__(__typeof__(name) *) dlsym(RTLD_NEXT, #name))
 
+/* Types of records in libxenguest's stream. */
+#define RECORD_END        0
+#define RECORD_PAGE_DATA  1
+#define RECORD_P2M_FRAMES 3
+
 /* libxenctrl exports these, but no public header has them. */
 int writev_exact(int fd, const struct iovec *parts, int n);
 int xc_get_pfn_type_batch(xc_interface *xch, uint32_t dom, unsigned n, xen_pfn_t *frames);
@@ -41,5 +46,7 @@ char logdirty_scan(void);
 void unused_begin(xc_interface *xch, uint32_t domid, uint32_t flags);
 /* As Xen's xc_get_pfn_type_batch(), but frames that needn't be sent are marked. */
 int unused_types(xc_interface *xch, uint32_t domid, unsigned n, xen_pfn_t *frames);
+/* Returns whether this record, which is about to be written, can be left out. */
+bool unused_drops(const struct iovec *parts);
 
 #endif

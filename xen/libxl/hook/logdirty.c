@@ -21,12 +21,9 @@
 #include "xen/libxl/hook/internal.h"
 #include "xen/libxl/hook/tracker.h"
 
-#define RECORD_END        0
-#define RECORD_PAGE_DATA  1
-#define RECORD_P2M_FRAMES 3
-#define HEIR_NICE         15
-#define HEIR_WAITS_NS     250000000 /* for the last pages to leave this host */
-#define SILENT_US         10000000
+#define HEIR_NICE     15
+#define HEIR_WAITS_NS 250000000 /* for the last pages to leave this host */
+#define SILENT_US     10000000
 
 static struct saving {
     bool steered;
@@ -214,6 +211,8 @@ REPLACES int writev_exact(int fd, const struct iovec *parts, int n)
     struct iovec own[PART_PAGES + 1];
     uint32_t type = UINT32_MAX;
 
+    if (n > 0 && unused_drops(parts))
+        return 0;
     if (!saving.steered || fd != saving.stream)
         return XENS(writev_exact)(fd, parts, n);
 

@@ -2,7 +2,10 @@
  *
  * libxenguest asks Xen for the type of each frame before it maps it. A free one is given the type
  * "allocate only": the stream then names the frame without its contents, and the restore gives it
- * memory. So the guest comes back with all of its memory, in superpages. */
+ * memory. So the guest comes back with all of its memory, in superpages.
+ *
+ * Below 4 GiB, most frames of a small guest don't exist. A record that names only those is dropped.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +22,7 @@ static struct {
     uint32_t domid;
     struct free_guest guest; /* vmcoreinfo 0: nothing is left out */
     bool *is_free;           /* NULL: they haven't been looked for yet */
+    bool is_batch_empty;     /* none of the frames that were last asked for exists */
 } unused;
 
 static bool read_frame(void *arg, uint64_t frame, uint8_t page[FREE_PAGE])
@@ -74,29 +78,50 @@ static bool find_free_blocks(void)
     const uint64_t n = free_blocks_find(&unused.guest, unused.is_free);
     fprintf(stderr, HOOK_FILE ": domain %u: %" PRIu64 " MiB are free, and left out\n", unused.domid,
             n * FREE_BLOCK_PAGES * FREE_PAGE >> 20);
-    return n > 0;
+    return true;
 }
 
+static bool is_free(xen_pfn_t frame)
+{
+    return frame / FREE_BLOCK_PAGES < unused.guest.blocks &&
+           unused.is_free[frame / FREE_BLOCK_PAGES];
+}
+
+/* Xen takes longer to name a frame's type than all the rest takes for a free one. So it is only
+ * asked about a batch that has other frames, too. A guest's free frames all exist. */
 int unused_types(xc_interface *xch, uint32_t domid, unsigned n, xen_pfn_t *frames)
 {
     __typeof__(xc_get_pfn_type_batch) *xens = XENS(xc_get_pfn_type_batch);
+    unsigned n_free = 0, n_missing = 0;
 
+    unused.is_batch_empty = false;
     if (unused.guest.vmcoreinfo && !unused.is_free && !find_free_blocks())
         unused.guest.vmcoreinfo = 0;
 
-    xen_pfn_t *asked = unused.guest.vmcoreinfo ? malloc(n * sizeof *asked) : NULL;
-    if (!asked)
+    bool *was_free = unused.guest.vmcoreinfo ? malloc(n * sizeof *was_free) : NULL;
+    if (!was_free)
         return xens(xch, domid, n, frames);
 
-    memcpy(asked, frames, n * sizeof *asked);
-    int rc = xens(xch, domid, n, frames);
-    for (unsigned i = 0; rc == 0 && i < n; i++) {
-        const uint64_t block = asked[i] / FREE_BLOCK_PAGES;
+    for (unsigned i = 0; i < n; i++)
+        n_free += was_free[i] = is_free(frames[i]);
 
-        if (frames[i] == XEN_DOMCTL_PFINFO_NOTAB && block < unused.guest.blocks &&
-            unused.is_free[block])
+    int rc = n_free == n ? 0 : xens(xch, domid, n, frames);
+    for (unsigned i = 0; rc == 0 && i < n; i++) {
+        if (n_free == n || (was_free[i] && frames[i] == XEN_DOMCTL_PFINFO_NOTAB))
             frames[i] = XEN_DOMCTL_PFINFO_XALLOC;
+        n_missing += frames[i] == XEN_DOMCTL_PFINFO_XTAB;
     }
-    free(asked);
+    unused.is_batch_empty = n_missing == n;
+    free(was_free);
     return rc;
+}
+
+bool unused_drops(const struct iovec *parts)
+{
+    uint32_t type = UINT32_MAX;
+
+    if (unused.is_batch_empty && parts[0].iov_len >= sizeof type)
+        memcpy(&type, parts[0].iov_base, sizeof type);
+    unused.is_batch_empty = false;
+    return type == RECORD_PAGE_DATA;
 }
