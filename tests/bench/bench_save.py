@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""bench_save.py: saving and restoring a guest on an emulated Xen host, beside `xl save` and `xl restore`.
+"""bench_save.py: saving and restoring a Debian node on an emulated Xen host, beside `xl save` and `xl restore`.
 
-MEMORY=1024 is the guests' MiB. CASES="idle full" and RATES="500" measure only those."""
+MEMORY=1024 is the node's MiB. CASES="idle full" and RATES="500" measure only those."""
+import itertools
 import os
 import re
 import shlex
@@ -10,25 +11,27 @@ import sys
 from report import ROOT, Report
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "xen"))
-import adapt_images  # noqa: E402
-from images import CMDLINE  # noqa: E402
-from save_lab import IMAGES, Host, Lab  # noqa: E402
+import node_images  # noqa: E402
+from adapt_images import MELT  # noqa: E402
+from save_lab import Host, Lab  # noqa: E402
 
 MIB = int(os.environ.get("MEMORY", 1024))
 AIMS = {"idle": 0.2, "lammps": 0.5, "full": 1.05}
-CASES = os.environ.get("CASES", " ".join(AIMS)).split()
+CASES = [case for case in AIMS if case in os.environ.get("CASES", case).split()]
 RATES = os.environ.get("RATES", "500 2000").split()
-FILLED_MIB = MIB - MIB // 8 - (96 if MIB > 512 else 64)  # the kernel needs the rest, and more for huge pages
-ATOM_BYTES = 700  # that LAMMPS takes for each
+NODE = "job-1"
+ATOM_BYTES = 350  # that LAMMPS takes for each
+FILL = "pages $(awk '/MemFree/ { print int($2 / 1024) - 96 }' /proc/meminfo)"  # the kernel keeps the rest free
 CGROUP = "/sys/fs/cgroup/bench"
 DEFINITIONS = {"s": "on the host's clock, which counts an instruction of Xen, dom0 or the guest as a nanosecond",
                "save": "`violin env stop --save`; or `xl save` and a sync of its file",
                "restore": "from `violin env start` or `xl restore`, with an empty page cache, until a command has run",
-               "boot": "the same for a guest that was off; it has Debian's kernel, but only busybox",
+               "boot": "the same for a node that was off: GRUB, Linux, systemd and sshd, but no cloud-init",
                "dom0": "the most that processes and the page cache grew by during a save or a restore",
                "idle": "a program has filled all memory, and has ended",
                "lammps": "LAMMPS has about half of the memory",
-               "full": "a program holds all memory, with bytes that don't compress"}
+               "full": "a program holds all memory, with bytes that don't compress",
+               "any": "`xl` writes every page as it is, so it is measured once, on the same node after the last case"}
 
 
 def limit_storage(host, mb_s):
@@ -41,21 +44,21 @@ def limit_storage(host, mb_s):
                 echo $(cat /sys/block/vda/dev) rbps={mb_s}000000 wbps={mb_s}000000 >{CGROUP}/io.max""")
 
 
-def load(host, guest, case):
+def load(host, case):
     """Programs are stopped afterwards, since they would share the host's one CPU with dom0."""
     if case == "idle":
-        host.await_line(guest, f"pages {FILLED_MIB} | head -n 1; echo ended", r"pages \d+ 1 .*ended")
+        host.await_line(NODE, f"{FILL} | head -n 1; echo ended", r"pages \d+ 1 .*ended")
     elif case == "full":
-        host.await_line(guest, f"pages {FILLED_MIB} >/dev/hvc0 &", r"pages \d+ 1 ")
-        host.await_line(guest, "killall -STOP pages", "")
+        host.await_line(NODE, f"kill -KILL $(pidof lmp orterun); wait; sleep 1; {FILL} &", r"pages \d+ 1 ")
+        host.await_line(NODE, "kill -STOP $!; echo stopped", "stopped")
     else:
         cells = round((MIB / 2 * 2**20 / ATOM_BYTES / 4) ** (1 / 3))
-        melt = adapt_images.MELT.replace("0 64 0 8 0 8", f"0 {cells} " * 3).replace("${steps}", "0")
-        lines = shlex.join([*melt.splitlines(), "shell grep VmRSS /proc/$PPID/status", "shell killall -STOP lmp"])
-        host.await_line(guest, f"printf '%s\\n' {lines} >/tmp/melt", "")
-        said = host.await_line(guest, "HOME=/ /usr/bin/orterun --allow-run-as-root --mca plm_rsh_agent rsh -n 1 "
-                                      "lmp -in /tmp/melt -log none -nocite </dev/null >/dev/hvc0 2>&1 &",
-                               r"VmRSS:\s*(\d+)")
+        melt = MELT.replace("0 64 0 8 0 8", f"0 {cells} " * 3).replace("${steps}", "0")
+        lines = shlex.join([*melt.splitlines(), "shell sh /tmp/stop"])
+        host.await_line(NODE, f"printf '%s\\n' {lines} >/tmp/melt; "
+                              "echo 'p=$(pidof lmp); grep VmRSS /proc/$p/status; kill -STOP $p' >/tmp/stop", "")
+        said = host.await_line(NODE, "HOME=/ /usr/bin/orterun --allow-run-as-root --mca plm_rsh_agent rsh -n 1 "
+                                     "lmp -in /tmp/melt -log none -nocite </dev/null &", r"VmRSS:\s*(\d+) kB")
         print(f"LAMMPS has {int(said[1]) // 1024} MiB", flush=True)
 
 
@@ -84,45 +87,51 @@ def play(host, report, case, system, save, restore, file_mib):
     return seconds
 
 
-def compare(host, report, case, ramdisk):
-    """`xl` gets a guest of its own, since Violin would start one of its guests again."""
-    words = "rootfstype=ramfs" if case == "lammps" else ""
-    host.make_node(case, MIB, ramdisk, words)
-    if case == "idle":
-        host.violin(f"env stop {case} --force")
-        boot_s, _ = measured(host, f"violin env start {case} && answers {case}-1")
-        report.add(case, "violin", "boot", "s", [boot_s])
-    load(host, case + "-1", case)
-    own = play(host, report, case, "violin", f"violin env stop {case} --save",
-               f"violin env start {case} && answers {case}-1", host.saved_mib)
-    host.violin(f"env remove {case} --force --yes")
+def boot_node(host):
+    """Makes the node, and returns the seconds that its boot takes."""
+    image = node_images.debian_node(host.lab.images)
+    host.begin()
+    node_images.add_to(host, image)
+    host.violin(f"env create job --guests 1 --cloud {image} --type pvh --memory {MIB} --network 10.9.0.0/24")
+    host.sh(f"violin env stop job --timeout 1s; xl destroy {NODE}; violin env stop job")  # GRUB ignores the request
 
-    host.xl_create("twin", f'name = "twin"\ntype = "pvh"\nkernel = "{IMAGES}/vmlinux"\nmemory = {MIB}\n'
-                           f'ramdisk = "{IMAGES}/{ramdisk}"\nextra = "{CMDLINE} {words}"\nvif = ["bridge=twins"]\n')
-    host.await_boot("twin")
-    load(host, "twin", case)
-    xl = play(host, report, case, "xl", "xl save twin /var/lib/twin && sync /var/lib/twin",
-              "xl restore /var/lib/twin && answers twin", lambda: int(host.sh("du -m /var/lib/twin").split()[0]))
-    host.sh("xl destroy twin; rm /var/lib/twin; : | tee /var/log/xen/console/*")
+    seconds, _ = measured(host, f"violin env start job && says {NODE} DOMU-UP")
+    host.await_line(NODE, "stty -echo; ip addr add 10.9.0.11/24 dev eth0; ip link set eth0 up; cloud-init", "SEEDED")
+    return seconds
 
-    for rate, metric in ((rate, metric) for rate in RATES for metric in ("save", "restore")):
-        report.add(f"{case}, {rate} MB/s", "violin / xl", metric, f"aim {AIMS[case]}",
-                   [round(own[rate][metric] / xl[rate][metric], 2)])
+
+def play_violin(host, report, case):
+    load(host, case)
+    return play(host, report, case, "violin", "violin env stop job --save",
+                f"violin env start job && answers {NODE}", host.saved_mib)
+
+
+def play_xl(host, report):
+    """Violin ends first, since it would start the node again."""
+    host.stop()
+    return play(host, report, "any", "xl", f"xl save {NODE} /var/lib/node && sync /var/lib/node",
+                f"xl restore -e /var/lib/node && answers {NODE}",
+                lambda: int(host.sh("du -m /var/lib/node").split()[0]))
 
 
 def main():
-    Host.guests_mib = MIB
+    Host.guests_mib, Host.settings = MIB, {}
     Host.disk_cache = "unsafe"  # or this machine's own drive would set the rate
-    lab = Lab(os.environ["VIOLIN"], "bench-save")
-    (host,) = lab.hosts
-    ramdisks = {case: adapt_images.mpi_guest(lab.images) if case == "lammps" else "domu.cpio" for case in CASES}
+    (host,) = Lab(os.environ["VIOLIN"], "bench-save", calm=False).hosts
     report = Report("save")
     report.notes = {"definitions": DEFINITIONS, "guest_mib": MIB}
 
-    host.begin(*set(ramdisks.values()))
-    host.sh("ip link add twins up type bridge")
-    for case in CASES:
-        compare(host, report, case, ramdisks[case])
+    boot_s = boot_node(host)
+    report.add("idle", "violin", "boot", "s", [boot_s])
+    own = {case: play_violin(host, report, case) for case in CASES}
+    xl = play_xl(host, report)
+
+    for case, rate in itertools.product(CASES, RATES):
+        name, seconds = f"{case}, {rate} MB/s", own[case][rate]
+        for metric in seconds:
+            report.add(name, "violin / xl", metric, f"aim {AIMS[case]}", [round(seconds[metric] / xl[rate][metric], 2)])
+        if case == "idle":
+            report.add(name, "violin / boot", "restore", "aim 0.1", [round(seconds["restore"] / boot_s, 2)])
     report.write()
 
 

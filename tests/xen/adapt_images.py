@@ -33,7 +33,6 @@ fix 1 all nve
 run ${steps}
 print "RESULT $(step) $(temp:%.17g) $(pe:%.17g) $(press:%.17g)"
 """
-NFS_PROGRAMS = ["exportfs", "rpc.mountd"]
 RSH = '#!/bin/sh\nto=$1; shift; echo "$*; exit" | nc "$to" 514\n'
 
 DOM0_PACKAGES = """systemd-sysv dbus udev kmod procps iproute2 e2fsprogs zstd socat linux-image-amd64 xen-utils-{xen}
@@ -82,11 +81,10 @@ def bootstrap(images, name, variant, packages):
     return debian
 
 
-def mpi_guest(images, nfs=False):
-    """The lab's guest with Open MPI and LAMMPS, and perhaps NFS and a heartbeat. Returns the image's name."""
-    name = "nfs.cpio.zst" if nfs else "mpi.cpio.zst"
+def add_lammps(images, root):
+    """Adds Open MPI and LAMMPS to a guest's files."""
     debian = bootstrap(images, "mpi", "extract", MPI_PACKAGES)
-    root, lib = debian.fresh("guest"), debian.pkgs + LIB
+    lib = debian.pkgs + LIB
     for program in ("orterun", "orted", "lmp"):
         debian.copy_binary(root, f"{debian.pkgs}/usr/bin/{program}")
     for plugin in MPI_PLUGINS:
@@ -95,17 +93,18 @@ def mpi_guest(images, nfs=False):
     debian.copy_binary(root, lib + "/pmix2/lib/pmix/pmix_mca_pcompress_zlib.so")
     shutil.copytree(debian.pkgs + "/usr/share/openmpi", root + "/usr/share/openmpi", symlinks=True)  # its messages
     images.script(root, "bin/rsh", RSH)
-    for program in NFS_PROGRAMS if nfs else ():
-        server = bootstrap(images, "nfs", "extract", ["nfs-kernel-server"])
-        server.copy_binary(root, f"{server.pkgs}/usr/sbin/{program}")
+
+
+def mpi_guest(images):
+    """The lab's guest with Open MPI and LAMMPS. Returns the image's name."""
+    name, root = "mpi.cpio.zst", images.fresh("adapt/mpi-guest")
+    add_lammps(images, root)
     images.busybox(root)
-    if nfs:
-        sh("cc", "-O2", "-static", "-s", "-o", root + "/bin/heartbeat", HEARTBEAT + ".c")
-    images.copy_modules(root, ["xen-netfront", *(["nfsd", "nfsv4"] if nfs else [])])
+    images.copy_modules(root, ["xen-netfront"])
     images.guest_files(root)
-    images.pack(root, debian.path("mpi.cpio"))
+    images.pack(root, root + ".cpio")
     # Packed, because a booting guest holds both the image and its files.
-    sh("zstd", "-qf", "-9", debian.path("mpi.cpio"), "-o", os.path.join(images.share, "images", name))
+    sh("zstd", "-qf", "-9", root + ".cpio", "-o", os.path.join(images.share, "images", name))
     return name
 
 

@@ -1,47 +1,57 @@
 #!/usr/bin/env python3
-"""check_jobs.py PROGRAM [FACT…]: what parking and Violin's small caps do to guests with many busy vCPUs on real Xen.
+"""check_jobs.py PROGRAM [FACT…]: what parking, saving and small caps do to guests with many busy vCPUs on real Xen.
 
 The host has one CPU and Violin's default settings, in mode auto. Its clock counts an instruction as a nanosecond, so
 this machine's load changes no figure. Linux's timers and stall detectors are as Debian has them.
-MINUTES sets how long the job is parked. RELEASE=13 takes Xen 4.20."""
+MINUTES sets how long the job is parked, and then how long it is saved. RELEASE=13 takes Xen 4.20."""
 import os
 import re
 import shlex
-import shutil
 import sys
 
 sys.dont_write_bytecode = True
-import adapt_images  # noqa: E402
 import facts  # noqa: E402
-from adapt_images import GUEST_WORDS, MELT  # noqa: E402
+import node_images  # noqa: E402
+from adapt_images import MELT  # noqa: E402
 from facts import bridge, fact, follows, wait_for  # noqa: E402
-from images import CMDLINE, FEW_TICKS  # noqa: E402
-from images_debian import ROOT, sh  # noqa: E402
+from images_debian import sh  # noqa: E402
+from save_lab import FILES, IMAGES  # noqa: E402
 from xenlab import DOM0_MEM, XenHost, XenLab  # noqa: E402
 
 MINUTES = int(os.environ.get("MINUTES", 20))
-VCPUS = 4
-STEPS = 300 + 20 * MINUTES  # The job goes on in its pulses, and must not end in them.
+VCPUS, NODE_MIB = 4, 256
 NODES = "long-1", "long-2"
-ADDRESS = {"long-head": "10.9.0.1", "long-1": "10.9.0.2", "long-2": "10.9.0.3"}
+ADDRESS = {"long-head": "10.9.0.1", "long-1": "10.9.0.11", "long-2": "10.9.0.12"}
 # Ten vCPUs share each pulse on the one CPU, so a program may miss some. Linux reports a stall after 21 s.
 LONGEST_GAP_S = 5
 MOST_TAKEN_PCT = 3
 COMPLAINTS = "[- ]stall|lockup|blocked for more|as unstable|not responding|NETDEV WATCHDOG"
-# A bar of 2,048 atoms, since the eight ranks share one emulated CPU. LAMMPS is silent until it ends.
-SMALL_MELT = MELT.replace("0 64 0 8 0 8", "0 32 0 4 0 4").replace("run ", "shell touch /tmp/computes\nrun ")
+# The job goes on in its pulses, and must not end in them. So it computes until the step that /tmp/last names, and then
+# for one more ROUND. It is a bar of 2,048 atoms, since the eight ranks share one emulated CPU.
+ROUND = 20
+SMALL_MELT = MELT.replace("0 64 0 8 0 8", "0 32 0 4 0 4").replace("run ${steps}", f"""shell touch /tmp/computes
+label again
+run {ROUND} post no
+variable last file /tmp/last
+if "$(step) < ${{last}}" then "variable last delete" "jump SELF again"
+run {ROUND} post no""")
 MPIRUN = "/usr/bin/orterun --allow-run-as-root --mca plm_rsh_agent rsh"
-LAMMPS = f"lmp -in /tmp/melt -var steps {STEPS} -log none -nocite"
+LAMMPS = "lmp -in /tmp/melt -log none -nocite"
 SERVE_NFS = ("modprobe nfsd; mkdir -p /var/lib/nfs/v4recovery /tmp/home; touch /var/lib/nfs/etab; "
              "mount -t nfsd nfsd /proc/fs/nfsd; exportfs -i -o rw,fsid=0,no_root_squash,no_subtree_check '*:/tmp'; "
              "rpc.mountd -N 2 -N 3; cd /proc/fs/nfsd; echo 10 >nfsv4gracetime; echo -3 >versions; "
              "echo tcp 2049 >portlist; echo 2 >threads")
+SERVE_ECHOES = "nc -l -p 7 -e cat & until netstat -tln | grep ':7 '; do sleep 0.1; done"
 lab = host = None
 
 
 class Host(XenHost):
-    memory, threads = DOM0_MEM + 1400, "single"
+    memory, threads = DOM0_MEM + 1000, "single"
     settings = {}
+
+    def make_disk(self):
+        sh("truncate", "--size=2G", self.disk)
+        sh("/sbin/mkfs.ext4", "-q", "-F", "-E", "lazy_itable_init=0", self.disk)
 
     def boot(self, *options):
         super().boot("-icount", "shift=0", *options)
@@ -51,8 +61,11 @@ class Host(XenHost):
         mark = os.urandom(4).hex()
         self.type(guest, f"echo {mark}''-from; {line}\necho {mark}''-to")
         found = wait_for(f"{guest} answers", lambda: re.search(
-            rf"{mark}-from\s(.*?){mark}-to", self.sh(f"tail -n 200 /var/log/xen/console/guest-{guest}.log"), re.S), 900)
+            rf"{mark}-from\s(.*?){mark}-to", self.guest_log(guest), re.S), 900, every=1)
         return found[1].replace("\r", "").strip()
+
+    def uptime(self):
+        return float(self.sh("cat /proc/uptime").split()[0])
 
     def cpu_percents(self, seconds):
         """Returns what each domain uses of the CPU during so many of the host's seconds."""
@@ -85,23 +98,28 @@ def result_in(said):
     return re.search(r"^RESULT ([-+.\de ]+)", said, re.M)[1]
 
 
-def undisturbed_result():
+def undisturbed_result(steps):
     """Runs the same programs with as many ranks on this machine, since emulation would take minutes."""
-    root = lab.images.path("adapt", "mpi", "guest")
+    root = lab.images.path(node_images.BUSYBOX_ROOT)
     return result_in(sh("unshare", "--mount", "--net", "--pid", "--fork", "sh", "-ec", f"""
         ip link set lo up; mount -t proc proc proc; mount -t sysfs sys sys; mount --rbind /dev dev
-        mount -t tmpfs tmp tmp; cat >tmp/melt
+        mount -t tmpfs tmp tmp; cat >tmp/melt; echo {steps - ROUND} >tmp/last
         HOME=/ chroot . {MPIRUN} --mca btl_tcp_if_include lo --oversubscribe -n {len(NODES) * VCPUS} {LAMMPS}""",
                         cwd=root, input=SMALL_MELT))
 
 
 def start_lammps():
+    """A login would read /etc/environment, too."""
+    host.ask(NODES[0], f"printf '%s\\n' {shlex.join(SMALL_MELT.splitlines())} >/tmp/melt; echo 999999 >/tmp/last")
     ranks = ",".join(f"{ADDRESS[node]}:{VCPUS}" for node in NODES)
-    host.ask("long-head", f"(HOME=/ {MPIRUN} -H {ranks} {LAMMPS}; echo STATUS $?) </dev/null >/tmp/said 2>&1 &")
+    host.ask("long-head", f"(env HOME=/ $(cat /etc/environment) {MPIRUN} -H {ranks} {LAMMPS}; echo STATUS $?) "
+                          "</dev/null >/tmp/said 2>&1 &")
     host.ask(NODES[0], "until [ -e /tmp/computes ]; do sleep 0.2; done")
 
 
-def result_of_lammps():
+def end_lammps():
+    """Returns its result."""
+    host.ask(NODES[0], "echo 0 >/tmp/now; mv /tmp/now /tmp/last")
     said = host.ask("long-head", "until grep -q STATUS /tmp/said; do sleep 0.5; done; tail -n 30 /tmp/said")
     assert "STATUS 0" in said, said
     return result_in(said)
@@ -122,74 +140,161 @@ def assert_healthy(guest):
     assert not (said := host.ask(guest, f"dmesg | grep -iE '{COMPLAINTS}'")), said
 
 
-@fact
-@follows(None)
-def cluster():
-    """a head and two nodes share a file system; the first node keeps a file and a connection open"""
-    image = adapt_images.mpi_guest(lab.images, nfs=True)
-    sh("gcc", "-O1", "-static", "-nostdlib", "-fno-pie", "-no-pie", "-Wl,-espin,--build-id=none", "-DNOPS=50000",
-       "-o", lab.images.share + "/spinner", f"{ROOT}/tests/xen/spinner.c")
-    shutil.copy(lab.images.path("vmlinux"), lab.images.share)  # which dom0 needn't unpack
+def open_connections():
+    """The first node gets an open file on the head's NFS, and a connection to the second. The head keeps sending to
+    it on another connection."""
+    head, first, second = ADDRESS.values()
+    host.ask("long-head", SERVE_NFS)
+    host.ask(NODES[1], SERVE_ECHOES)
+    host.ask(NODES[0], f"modprobe nfsv4; mount -t nfs4 -o vers=4.2,addr={head} {head}:/home /mnt; mkfifo /tmp/go; "
+                       f"(echo before && sync && cat /tmp/go) | nc {second} 7 >/mnt/file & {SERVE_ECHOES}")
+    host.ask("long-head", "until grep -qs before /tmp/home/file; do sleep 1; done; "
+                          f"while echo line; do sleep 10; done | nc {first} 7 >/dev/null 2>&1 &")
+
+
+def assert_connections_go_on():
+    assert "ESTABLISHED" in host.ask("long-head", f"netstat -tn | grep '{ADDRESS[NODES[0]]}:7 '")
+    host.ask(NODES[0], "timeout 60 sh -c 'exec >/tmp/go; echo after; until grep -q after /mnt/file; do sleep 0.2; done'"
+                       "; sync")
+    assert host.ask("long-head", "cat /tmp/home/file").split() == ["before", "after"]
+
+
+def park_long_job(seconds, meanwhile=lambda: None):
+    """Makes the busy nodes a job. A shorter one parks it, and two further ones. Returns the figures."""
+    wait_for("they are busy", lambda: all(guest.get("demand_pct", 0) > 50 * VCPUS
+                                          for guest in host.json("guests") if guest["name"] in NODES))
+    host.violin("env priority long --run-time 10h")
+    start_spinner("short", "2h")
+    wait_for("it is parked", lambda: states().get("long") == "parked")
+    start_spinner("second", "9h")
+    start_spinner("third", "5h")
+    expected = {"short": "running", "third": "parked", "second": "parked", "long": "parked"}
+    wait_for("three are parked", lambda: states() == expected)
+
+    meanwhile()
+    percents = host.cpu_percents(seconds)
+    assert states() == expected, states()
+    return {"running_pct": percents["short-1"], "dom0_pct": percents["Domain-0"],
+            "parked_pct": round(sum(percents[guest] for guest in (*NODES, "second-1", "third-1")), 2)}
+
+
+def save_long_job(seconds, node_mib):
+    """A still shorter job needs the memory of its parked nodes, and then ends. Returns the figures."""
+    mib, began = int(host.sh("xl info free_memory")) + node_mib, host.uptime()
+    host.violin(f"env create large --guests 1 --kernel spinner --memory {mib} --max-memory {mib} "
+                f"--run-time {seconds + 600}s --timeout 5m")
+    figures = {"large_waited_s": round(host.uptime() - began, 1)}
+    host.sh("for job in second third short; do xl destroy $job-1; done")
+
+    assert set(host.cpu_percents(seconds)).isdisjoint(NODES)
+    assert (states()["large"], states()["long"]) == ("running", "saved"), states()
+    figures["files_mib"] = int(host.sh(f"du -sm {FILES}").split()[0])
+
+    began = host.uptime()
+    host.sh("xl destroy large-1")
+    wait_for("it is restored", lambda: all(map(host.domid, NODES)))
+    assert host.sh(f"ls {FILES}") == ""
+    return {**figures, "back_after_s": round(host.uptime() - began, 1)}
+
+
+def assert_nodes_kept_running(figures):
+    """Adds the longest pause of a vCPU to the figures. Its clock stands still while a node is saved."""
+    figures["longest_gap_s"] = max(gap for node in NODES for gap in longest_gaps_s(node, VCPUS))
+    print(figures, flush=True)
+    assert figures["longest_gap_s"] < LONGEST_GAP_S and figures["parked_pct"] <= MOST_TAKEN_PCT
+    for node in NODES:
+        assert_healthy(node)
+
+
+def start_host(*files):
+    """Boots the host, which gets these files of /mnt as images."""
     host.boot()
     host.wait_ready(900)
-    host.sh(f"ip link add outside up type bridge; mkdir /var/lib/images; "
-            f"cp /mnt/vmlinux /mnt/images/{image} /var/lib/images")
-    host.configure(["/var/lib/images"], mode="auto", outside_bridge="outside")
+    host.sh(f"ip link add outside up type bridge; mkdir {IMAGES}; cd /mnt; cp spinner {' '.join(files)} {IMAGES}")
+    host.configure([IMAGES], mode="auto", outside_bridge="outside")
     facts.found(host)
 
-    # A kernel that loads modules often spins for its other vCPUs, which QEMU plays slowly. So those begin last.
-    words = CMDLINE.replace(FEW_TICKS, "loglevel=5 maxcpus=1")
-    host.violin(f"env create long --guests 2 --vcpus {VCPUS} --head --head-vcpus 1 --kernel vmlinux "
-                f"--ramdisk {image} --memory 384 --max-memory 384 --append '{words} {GUEST_WORDS}'")
-    for guest, address in ADDRESS.items():
-        wait_for(f"{guest} has booted", lambda: "DOMU-UP" in host.guest_log(guest), 900)
-        host.ask(guest, f"stty -echo; hostname {guest}; ip addr add {address}/24 dev eth0; ip link set eth0 up; "
-                        f"printf '%s\\n' {shlex.join(SMALL_MELT.splitlines())} >/tmp/melt; nc -ll -p 514 -e sh &")
 
-    server = ADDRESS["long-head"]
-    host.ask("long-head", SERVE_NFS)
-    host.ask(NODES[0], f"modprobe nfsv4; mkdir -p /mnt; mount -t nfs4 -o vers=4.2,addr={server} {server}:/home /mnt; "
-                       "mkfifo /tmp/go; (echo before && sync && cat /tmp/go) >/mnt/file & nc -l -p 7 -e cat &")
-    host.ask("long-head", "until grep -qs before /tmp/home/file; do sleep 1; done; "
-                          f"while echo line; do sleep 10; done | nc {ADDRESS[NODES[0]]} 7 >/dev/null 2>&1 &")
+def await_network(guest):
+    wait_for(f"{guest} has booted", lambda: "DOMU-UP" in host.guest_log(guest), 900)
+    host.ask(guest, f"stty -echo; hostname {guest}; ip addr add {ADDRESS[guest]}/24 dev eth0; ip link set eth0 up")
+
+
+def add_vcpus():
     for node in NODES:
         said = host.ask(node, "for cpu in /sys/devices/system/cpu/cpu[1-9]; do echo 1 >$cpu/online; done; nproc")
         assert said.split()[-1] == str(VCPUS), said
 
 
 @fact
-@follows(cluster)
-def parks():
-    """three jobs are parked and take little; the first is LAMMPS, which ends with the result of an undisturbed run"""
-    undisturbed = undisturbed_result()
+@follows(None)
+def briefly():
+    """the short form, without a head or MPI: two nodes that spin are parked and saved, and keep their connection"""
+    mib, seconds = 176, 25
+    ramdisk = node_images.spinning_node(lab.images)
+    start_host("vmlinux", ramdisk)
+    wait_for("the host knows its images", lambda: ramdisk in host.violin("image list"))
+    host.violin(f"env create long --guests 2 --vcpus {VCPUS} --kernel vmlinux --ramdisk {ramdisk} --memory {mib} "
+                f"--max-memory {mib} --append '{node_images.LATE_VCPUS} report=60'")
+    for node in NODES:
+        await_network(node)
+
+    host.ask(NODES[1], SERVE_ECHOES)
+    host.ask(NODES[0], f"while echo line; do sleep 1; done | nc {ADDRESS[NODES[1]]} 7 >/tmp/echoes &")
+    add_vcpus()
     for node in NODES:
         watch_vcpus(node, VCPUS)
-    host.violin("env priority long --run-time 10h")
-    start_lammps()
-    for name, run_time in ("short", f"{MINUTES + 10}m"), ("second", "9h"), ("third", "5h"):
-        start_spinner(name, run_time)
-    wait_for("three are parked", lambda: list(states().values()).count("parked") == 3)
+    for node in NODES:
+        host.ask(node, f"for n in $(seq 0 {VCPUS - 1}); do taskset -c $n spinner & done")
 
-    host.type("long-head", f"ping -q -i 5 -c {12 * MINUTES - 2} -W 3 {ADDRESS[NODES[1]]} >/tmp/pings &")
-    percents = host.cpu_percents(60 * MINUTES)
-    assert "STATUS" not in host.ask("long-head", "cat /tmp/said"), f"the job has ended while it was parked: {percents}"
-    assert states() == {"short": "running", "third": "parked", "second": "parked", "long": "parked"}
-    host.sh("for job in second third short; do xl destroy $job-1; done")
-    result = result_of_lammps()
+    figures = {**park_long_job(seconds), **save_long_job(seconds, mib)}
+    for node in NODES:
+        host.ask(node, "killall spinner")
+    echoes = int(host.ask(NODES[0], "wc -l </tmp/echoes"))
+    wait_for("the connection goes on", lambda: int(host.ask(NODES[0], "wc -l </tmp/echoes")) > echoes + 1)
+    assert_nodes_kept_running(figures)
+    return figures
 
-    figures = {"parked_s": 60 * MINUTES, "running_pct": percents["short-1"], "dom0_pct": percents["Domain-0"],
-               "parked_pct": round(sum(percents[guest] for guest in (*NODES, "second-1", "third-1")), 2),
-               "longest_gap_s": max(gap for node in NODES for gap in longest_gaps_s(node, VCPUS)),
-               "pings": host.ask("long-head", "tail -n 2 /tmp/pings")}
-    print(figures, flush=True)
-    assert result == undisturbed, (result, undisturbed)
-    assert figures["longest_gap_s"] < LONGEST_GAP_S and figures["parked_pct"] <= MOST_TAKEN_PCT
-    assert " 0% packet loss" in figures["pings"]
-    assert "ESTABLISHED" in host.ask("long-head", f"netstat -tn | grep '{ADDRESS[NODES[0]]}:7 '")
-    host.ask(NODES[0], "echo after >/tmp/go; sleep 1; sync")
-    assert host.ask("long-head", "cat /tmp/home/file").split() == ["before", "after"]
+
+@fact
+@follows(None)
+def cluster():
+    """a head and two nodes boot a cloud image, whose seed prepares the head; they share a file system"""
+    image = node_images.busybox_node(lab.images)
+    start_host()
+    node_images.add_to(host, image)
+    host.violin(f"env create long --guests 2 --vcpus {VCPUS} --head --head-vcpus 1 --cloud {image} --type pvh "
+                f"--memory {NODE_MIB} --network 10.9.0.0/24")
+
     for guest in ADDRESS:
-        assert_healthy(guest)
+        await_network(guest)
+        said = host.ask(guest, "cloud-init && cat /etc/environment; nc -ll -p 514 -e sh &")
+        assert "SEEDED" in said and ("OMPI_MCA_oob_tcp_keepalive_time=0" in said) == (guest == "long-head"), said
+    open_connections()
+    add_vcpus()
+
+
+@fact
+@follows(cluster)
+def survives():
+    """LAMMPS is parked and then saved; it keeps its connections, and ends with the result of an undisturbed run"""
+    def ping():
+        host.type("long-head", f"ping -q -i 5 -c {12 * MINUTES - 2} -W 3 {ADDRESS[NODES[1]]} >/tmp/pings &")
+
+    for node in NODES:
+        watch_vcpus(node, VCPUS)
+    start_lammps()
+
+    figures = {"minutes": MINUTES, **park_long_job(60 * MINUTES, ping), **save_long_job(60 * MINUTES, NODE_MIB)}
+    assert "STATUS" not in (said := host.ask("long-head", "tail -n 30 /tmp/said")), said
+    result = end_lammps()
+    figures.update(steps=int(result.split()[0]), pings=host.ask("long-head", "tail -n 2 /tmp/pings"))
+
+    assert_nodes_kept_running(figures)
+    assert result == (undisturbed := undisturbed_result(figures["steps"])), (result, undisturbed)
+    assert " 0% packet loss" in figures["pings"]
+    assert_connections_go_on()
+    assert_healthy("long-head")
     return figures
 
 
@@ -211,7 +316,7 @@ def lapses():
     host.sh("sleep 3; xl unpause earlier")
     wait_for("it is parked again", lambda: facts.guest(host, "earlier")["state"] == "running" and is_paused())
 
-    host.configure(["/var/lib/images"], mode="observe")
+    host.configure([IMAGES], mode="observe")
     host.sh("kill -KILL $(cat /run/violin.pid) $(pidof violin-peer violin-agent); sleep 1")
     host.start()
     assert host.cpu_percents(5)["earlier"] > 20
@@ -246,7 +351,8 @@ def main():
     release = int(os.environ.get("RELEASE", 12))
     lab = Lab(sys.argv[1], [release], f"jobs-{release}", calm=False)
     (host,) = lab.hosts
-    facts.ends("check_jobs", facts.run(lab, f"jobs-{release}.json", sys.argv[2:]))
+    node_images.share_spinner(lab.images)
+    facts.ends("check_jobs", facts.run(lab, f"jobs-{release}.json", sys.argv[2:], needed=["cluster"]))
 
 
 if __name__ == "__main__":

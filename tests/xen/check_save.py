@@ -40,7 +40,7 @@ def last_in_log(pattern):
 @follows(None)
 def node():
     """a node writes to its disk and holds some memory; an ended program has filled the rest"""
-    host.begin("domu.cpio")
+    host.begin("vmlinux", "images/domu.cpio")
     host.make_node("job", MIB, words="writes=xvda:5", options="--disk 8M")
     host.await_line(NODE, f"pages {HELD_MIB} >/dev/hvc0 &", f"pages {HELD_MIB} ")
     host.await_line(NODE, "killall -STOP pages; pages 9999 | head -n 1; echo ended", r"pages \d\d\d 1 .*ended")

@@ -140,7 +140,7 @@ check-slurm-guests: need-cloud
 	$(Q)$(MAKE) all
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 slurm-guests "$(PYTHON) tests/xen/check_slurm_guests.py"
 
-# A real Xen host parks an MPI job for MINUTES=20, beside two other jobs. RELEASE=13: with Xen 4.20.
+# A real Xen host parks an MPI job for MINUTES=20, and saves it for as long. FACTS=briefly is the short form. RELEASE=13: with Xen 4.20.
 .PHONY: check-xen-jobs
 check-xen-jobs: need-xen need-xen-adapt
 	$(Q)$(MAKE) all

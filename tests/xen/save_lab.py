@@ -16,17 +16,21 @@ IMAGES = "/var/lib/images"
 # Functions for dom0's shell. They start few programs, since that would count as time.
 SHELL = r"""
 now() { read -r time _ </proc/uptime; echo "TIME $time"; }
-answers() {
-    local tty=$(xenstore-read /local/domain/$(xl domid $1)/console/tty) mark=$RANDOM$RANDOM
-    echo "echo $mark''-is-here" >$tty
+says() {
     exec 9<> <(:)
-    for ((n = 0; n < 6000; n++)); do
+    for ((n = 0; n < 15000; n++)); do
         for log in /var/log/xen/console/guest-$1*.log; do
-            while read -r line; do [[ $line == *$mark-is-here* ]] && return; done <$log
+            read -r -d '' said <$log
+            [[ $said == *$2* ]] && return
         done
-        read -r -t 0.05 -u 9 || :
+        read -r -t 0.02 -u 9
     done
     return 1
+}
+answers() {
+    local mark=$RANDOM$RANDOM
+    echo "echo $mark''-is-here" >$(xenstore-read /local/domain/$(xl domid $1)/console/tty)
+    says $1 $mark-is-here
 }
 """
 
@@ -42,18 +46,18 @@ class Host(TimedHost):
 
     def make_disk(self):
         with open(self.disk, "wb") as f:
-            f.truncate((2 * self.guests_mib + 512) << 20)
+            f.truncate((2 * self.guests_mib + 1024) << 20)
         subprocess.run(["/sbin/mkfs.ext4", "-q", "-F", "-E", "lazy_itable_init=0", self.disk], check=True)
 
     def boot(self, *options):
         super().boot("-icount", "shift=0", *options)
 
-    def begin(self, *ramdisks):
-        """Boots the host, and makes it a domain of its own."""
+    def begin(self, *files):
+        """Boots the host, and makes it a domain of its own. It gets these files of /mnt as images."""
         shutil.copy(self.lab.images.path("vmlinux"), self.lab.images.share)  # which dom0 needn't unpack
         self.boot()
         self.wait_ready(900)
-        self.sh(f"mkdir {IMAGES}; cp /mnt/vmlinux {' '.join('/mnt/images/' + name for name in ramdisks)} {IMAGES}")
+        self.sh(f"mkdir {IMAGES}; for file in {' '.join(files)}; do cp /mnt/$file {IMAGES}; done")
         self.configure([IMAGES])
         facts.found(self)
 
@@ -86,6 +90,6 @@ class Host(TimedHost):
 class Lab(XenLab):
     Host = Host
 
-    def __init__(self, program, name):
+    def __init__(self, program, name, calm=True):
         release = int(os.environ.get("RELEASE", 12))
-        super().__init__(program, [release], f"{name}-{release}")
+        super().__init__(program, [release], f"{name}-{release}", calm)

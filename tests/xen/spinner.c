@@ -1,5 +1,5 @@
-/* A PV kernel that only keeps its vCPU busy. QEMU goes on with its next CPU at each `pause`, so a
- * dozen of them leave dom0 its time.
+/* A kernel that only keeps its vCPU busy. QEMU goes on with its next CPU at each `pause`, so a
+ * dozen of them leave dom0 its time. It boots as PV, and as PVH, where the same code has 32 bits.
  *
  * NOPS is the number of empty instructions between two of those. QEMU counts them, but translates
  * them to nothing, so the minutes of a host that counts instructions pass in seconds. */
@@ -10,7 +10,8 @@ enum {
     NOTE_VIRT_BASE = 3,
     NOTE_PADDR_OFFSET = 4,
     NOTE_XEN_VERSION = 5,
-    NOTE_LOADER = 8
+    NOTE_LOADER = 8,
+    NOTE_PVH_ENTRY = 18
 };
 
 struct note {
@@ -42,4 +43,5 @@ __attribute__((section(".note.Xen"), used, aligned(8))) static const struct note
     {4, 8, NOTE_VIRT_BASE, "Xen", {.number = 0}},
     {4, 8, NOTE_PADDR_OFFSET, "Xen", {.number = 0}},
     {4, 8, NOTE_ENTRY, "Xen", {.code = spin}},
+    {4, 8, NOTE_PVH_ENTRY, "Xen", {.code = spin}},
 };
