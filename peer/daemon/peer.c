@@ -274,6 +274,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
     if (!err)
         err = queue_open(d, remote_forward, why, cap);
     if (!err)
+        queue_use_sleepers(d, sleep_slots_for);
+    if (!err)
         err = provision_open(d, why, cap);
     if (!err)
         err = handover_open(d, why, cap);

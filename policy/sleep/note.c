@@ -39,7 +39,7 @@ const char *sleep_call_text(enum sleep_call_kind kind)
 {
     switch (kind) {
     case SLEEP_FOR_RESERVE: return "the awake hosts have too little room in reserve";
-    case SLEEP_FOR_GUEST: return "a guest fits on no awake host";
+    case SLEEP_FOR_GUEST: return "a guest or a job fits on no awake host";
     case SLEEP_FOR_OPERATOR: return "an operator has asked for it";
     case SLEEP_FOR_NEIGHBOURS: return "too few awake hosts could wake it later";
     case SLEEP_FOR_CERTIFICATE: return "its certificate must be renewed";

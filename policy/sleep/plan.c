@@ -119,14 +119,19 @@ static bool wakes_rather(const struct sleep_note *a, const struct sleep_note *b,
     return is_larger(a->room, b->room) || (!is_larger(b->room, a->room) && a->since_s < b->since_s);
 }
 
+static bool may_be_woken(const struct sleep *s, const struct sleep_host *h)
+{
+    return sleep_is_asleep(h) && !h->called && !h->failed && sleep_wakers(s, h, false);
+}
+
 static struct sleep_host *best_sleeper(const struct sleep *s, struct sleep_room least, uint64_t cpu)
 {
     struct sleep_host *best = NULL;
 
     for (unsigned i = 0; i < s->n; i++) {
         struct sleep_host *h = s->host[i];
-        if (sleep_is_asleep(h) && !h->called && !h->failed && holds(h->note.room, least) &&
-            (!best || wakes_rather(&h->note, &best->note, cpu)) && sleep_wakers(s, h, false))
+        if (holds(h->note.room, least) && (!best || wakes_rather(&h->note, &best->note, cpu)) &&
+            may_be_woken(s, h))
             best = h;
     }
     return best;
@@ -240,6 +245,40 @@ static void wake_for_guest(struct sleep *s)
         s->next_for_guest = s->now + s->cfg.timeout / 2;
 }
 
+static unsigned slots_in(struct sleep_room room, struct sleep_room each)
+{
+    return (unsigned)fmin((double)room.kb / (double)each.kb, room.pct / each.pct);
+}
+
+static unsigned coming_slots(const struct sleep *s, struct sleep_room each)
+{
+    unsigned slots = 0;
+
+    for (unsigned i = 0; i < s->n; i++)
+        slots += sleep_is_coming(s, s->host[i]) ? slots_in(s->host[i]->spare, each) : 0;
+    return slots;
+}
+
+unsigned sleep_slots(const struct sleep *s, struct sleep_room each)
+{
+    unsigned slots = coming_slots(s, each);
+
+    for (unsigned i = 0; s->planner && i < s->n; i++)
+        slots += may_be_woken(s, s->host[i]) ? slots_in(s->host[i]->note.room, each) : 0;
+    return slots;
+}
+
+static void wake_for_job(struct sleep *s)
+{
+    const struct sleep_facts *f = &s->facts;
+    struct sleep_host *h;
+
+    for (unsigned slots = f->nodes ? coming_slots(s, f->node) : 0; slots < f->nodes;
+         slots += slots_in(h->note.room, f->node))
+        if (!(h = best_sleeper(s, f->node, 0)) || !sleep_call(s, h, SLEEP_FOR_GUEST))
+            return;
+}
+
 /* ---- sleeping ---- */
 
 /* Marks h as leaving, if enough witnesses stay, and enough wakers for it and all that rely on it.
@@ -326,4 +365,5 @@ void sleep_plan(struct sleep *s)
         allow_sleep(s, b.empty, recent_need(s, b.need));
     }
     wake_for_guest(s);
+    wake_for_job(s);
 }

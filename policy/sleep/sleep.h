@@ -103,6 +103,8 @@ struct sleep_facts {
     unsigned witnesses;      /* so many hosts must be awake for protected environments */
     struct vi_id guest;      /* one that should leave, and has found no host; zero: none */
     struct sleep_room wants; /* what that guest needs */
+    unsigned nodes;          /* of a waiting job, for which the awake hosts have no room */
+    struct sleep_room node;  /* what each of those needs */
 };
 
 enum sleep_event_kind {
@@ -178,6 +180,8 @@ const struct sleep_host *sleep_host_of(const struct sleep *s, const struct vi_id
 bool sleep_is_asleep(const struct sleep_host *h);
 /* Returns whether a host with this room is being woken, or would be for a guest of this host. */
 bool sleep_wakes_host(const struct sleep *s, struct sleep_room wants);
+/* Returns how many guests of that size fit the hosts that this one may wake, or that are coming. */
+unsigned sleep_slots(const struct sleep *s, struct sleep_room each);
 /* Why is this host awake although it isn't `needed`? A sentence without a full stop. */
 const char *sleep_why_awake(const struct sleep *s, vi_time now);
 

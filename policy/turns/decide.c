@@ -48,6 +48,7 @@ static void prepare_hosts(struct turn_book *b)
     memset(b->most_alone, -1, sizeof b->most_alone);
     b->n_reserved = b->n_reserved_holds = b->n_stuck = 0;
     b->has_reserved_hosts = false;
+    b->wakes = (struct turn_waking){0};
 
     for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++) {
         h->ahead = h->behind = h->lenders = 0;
@@ -621,6 +622,8 @@ static void grant_wish(struct decision *d)
     answer(j, ANSWER_WAITS);
     if (!j->judged_at || d->now >= j->judged_at + d->s->cfg.period) {
         j->never = turn_never_fits(d->b, j);
+        if (j->never && j->never != TURN_WHY_UNSUITED && turn_fits_once_awake(d->s, j))
+            j->never = TURN_WHY_NONE;
         j->judged_at = d->now;
     }
 
@@ -702,6 +705,7 @@ static void consider(struct decision *d)
 
     if (j->is_planned)
         await_memory(d);
+    turn_wake_hosts(d->s, j);
 
     if (j->is_plan_older)
         answer(j, ANSWER_WAITS);

@@ -696,6 +696,15 @@ bool turn_fit_later(struct turn_book *b, const struct turn_job *j)
     return pack_if_enough(b, j, offer_later);
 }
 
+unsigned turn_lacking_slots(struct turn_book *b, const struct turn_job *j, bool are_empty)
+{
+    turn_match_hosts(b, j);
+
+    const struct tally t = count_seats(b, j, are_empty ? offer_empty : offer_by_rank);
+    return (unsigned)vi_greater(vi_excess(j->shape.nodes, t.seats),
+                                vi_excess(j->shape.least_hosts, t.hosts));
+}
+
 /* Returns whether the domain's size is what the job's nodes lack. */
 static enum turn_why why_too_large(const struct turn_book *b, const struct turn_job *j)
 {

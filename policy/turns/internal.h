@@ -322,6 +322,7 @@ struct turn_book {
     /* Within a decision: the jobs so far that wait, and what they are expected to take. */
     unsigned n_reserved, n_reserved_holds, n_stuck;
     bool has_reserved_hosts;
+    struct turn_waking wakes;
     struct turn_hold reserved[TURN_RESERVED * TURN_NODES], hold[TURN_HOLDS];
     struct place_allocation allocation[TURN_HOSTS];
 
@@ -507,6 +508,12 @@ void turn_backfill(const struct turn_job *j, struct turn_host *h, int cpus, int6
 /* Has small ordinary guests migrate, if the job then fits. Returns whether they do. */
 bool turn_vacate_hosts(struct turns *s, vi_time now, struct turn_job *j);
 
+/* wake.c */
+/* Returns whether the job would fit the domain without any guest, once all its hosts are awake. */
+bool turn_fits_once_awake(struct turns *s, const struct turn_job *j);
+/* Has hosts woken for a job that has just been found to wait, if it then fits. */
+void turn_wake_hosts(struct turns *s, struct turn_job *j);
+
 /* needs.c */
 /* Applies the matcher's filter: sets the hosts' `own` and `permitted` for this job. */
 void turn_match_hosts(struct turn_book *b, const struct turn_job *j);
@@ -538,6 +545,9 @@ bool turn_fit_in_place(struct turn_book *b, unsigned position, bool stay, struct
 bool turn_fit_alone(struct turn_book *b, const struct turn_job *j);
 /* TURN_WHY_NONE if it would fit the domain without any guest. */
 enum turn_why turn_never_fits(struct turn_book *b, struct turn_job *j);
+/* Returns how many of its nodes have no place beside the jobs ahead, or on hosts that `are_empty`.
+ */
+unsigned turn_lacking_slots(struct turn_book *b, const struct turn_job *j, bool are_empty);
 /* The best quote that the domain could ever give it. */
 struct turn_quote turn_ideal(const struct turn_book *b, const struct turn_job *j);
 /* The CPUs of a host that this job could have without other jobs. */

@@ -88,6 +88,7 @@ enum turn_why {
     /* These two tell the asker what to do next. */
     TURN_WHY_JOINED,    /* that job runs, so the start is a part of it */
     TURN_WHY_UNCLAIMED, /* its idle nodes still belong to jobs that have ended */
+    TURN_WHY_WAKING,    /* hosts are being woken for it */
     TURN_WHYS
 };
 

@@ -97,6 +97,9 @@ struct turns_hooks {
     bool (*avoids)(void *arg, const struct vi_id *env, const struct vi_id *host);
     /* Describes what the job's nodes on this host ask of other hosts. It may be NULL. */
     void (*needs)(void *arg, const struct vi_id *env, size_t bytes, struct place_request *out);
+    /* Returns how many such nodes the hosts could take that sleep, or are being woken. It may be
+     * NULL. */
+    unsigned (*sleeping_slots)(void *arg, unsigned vcpus, uint64_t kb);
 };
 
 struct turns_config {
@@ -248,6 +251,13 @@ int turns_planned(const struct turns *s, const struct vi_id *env, struct vi_id o
 /* Returns whether a job with a serial has some of the environment's nodes, here or abroad. Its
  * other nodes may then be in another domain. */
 bool turns_divides(const struct turns *s, const struct vi_id *env);
+
+/* The nodes of the first waiting job for which hosts are to be woken. */
+struct turn_waking {
+    unsigned nodes, vcpus;
+    uint64_t kb;
+};
+struct turn_waking turns_waking(const struct turns *s);
 
 /* ---- for tests ---- */
 

@@ -70,7 +70,7 @@ void turn_wish_made(struct turns *s, vi_time now, const struct vi_id *env,
 static bool says_it_fits(const struct turn_answer *a)
 {
     bool is_for_now =
-        (a->why >= TURN_WHY_JOBS && a->why <= TURN_WHY_LIMITS) ||
+        (a->why >= TURN_WHY_JOBS && a->why <= TURN_WHY_LIMITS) || a->why == TURN_WHY_WAKING ||
         (a->why >= TURN_WHY_LENDER && a->why < TURN_WHY_OVERLAP && a->why != TURN_WHY_UNSUITED);
 
     return a->is >= ANSWER_PLACING || (a->is == ANSWER_WAITS && is_for_now);

@@ -237,3 +237,51 @@ def a_young_start_outlives_a_restart_while_a_host_is_away(world):
     world.home[0].start()
     await_start(world.home[0])
     await_states(world, {"other": "running", "later": "waiting"})
+
+
+def lose_the_host_of_a_waiting_start(world):
+    clerk = prepare(world)
+    must(world, clerk, "env start e 1-4 --run-time 9h")
+    must(world, clerk, "env stop e")
+    must(world, clerk, f"env create other --guests 2 --vcpus 8 {SMALL} --run-time 30m")
+    Command(clerk, "env start e 1-4 --timeout 5").end()
+    lose_power(world, clerk)
+    return clerk
+
+
+def bring_back(host):
+    host.start()
+    await_start(host)
+    clock.sleep(30)
+
+
+@case
+def a_waiting_start_outlives_its_host(world):
+    """That host doesn't repeat it when it is back."""
+    clerk = lose_the_host_of_a_waiting_start(world)
+    clock.sleep(90)
+    must(world, world.home[0], "env stop other")
+    await_states(world, {"e[1-4]": "running"})
+    must(world, world.home[0], "env stop e 1-4")
+    bring_back(clerk)
+    assert not nodes(world) and not rows(world)
+
+
+@case
+def a_host_that_is_back_takes_its_waiting_start_back(world):
+    clerk = lose_the_host_of_a_waiting_start(world)
+    clock.sleep(90)
+    bring_back(clerk)
+    (start,) = [operation for operation in call(clerk.socket, "operation.list", {}) if operation["state"] == "running"]
+    must(world, clerk, f"operation cancel {start['id']}")
+    await_states(world, {"other": "running"})
+
+
+@case
+def a_stop_withdraws_a_start_whose_host_is_away(world):
+    clerk = lose_the_host_of_a_waiting_start(world)
+    clock.sleep(30)
+    must(world, world.home[0], "env stop e 1-4")
+    must(world, world.home[0], "env stop other")
+    bring_back(clerk)
+    assert not nodes(world) and not rows(world)

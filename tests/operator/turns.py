@@ -1,8 +1,10 @@
 """Jobs with a `run-time` want more CPUs than there are, while hosts fail and are drained. Half of that hits the
-representative. Once the hosts have had the time to notice a mishap, none of this may last:
+representative. Two of the jobs are starts in one cluster, whose nodes lack memory on small hosts, and are left idle,
+saved or off between their turns. Once the hosts have had the time to notice a mishap, none of this may last:
 
 - Jobs that aren't parked want more CPUs than their host has.
-- A job is parked or waits while its CPUs are free, or only some of its nodes are parked.
+- A job is parked or waits while its CPUs and memory are free, or only some of its nodes are parked.
+- Idle nodes keep their turn.
 - A job is saved in part, or for longer than another job has a turn.
 - A node of a job on a declared bridge is on another bridge, although its host has that one.
 - `violin queue` differs from what the hypervisors show.
@@ -32,6 +34,9 @@ NOTICED_WITHIN = 40  # a lease, and the time for which a new representative list
 WRONG_FOR = 30
 UNDER_WAY_FOR = 90  # a start or a migration
 UNDER_WAY = "starting", "migrating"
+IDLE_FOR = 400  # a new turn lasts for five minutes
+CLUSTER, CLUSTER_JOBS = "group", ("1-2", "3-4")
+LARGEST_MIB = 2400  # of its nodes, whose saves and migrations must end within UNDER_WAY_FOR
 
 Node = collections.namedtuple("Node", "name host is_parked is_busy bridge")
 Promise = collections.namedtuple("Promise", "has_equal_turns share_pct")
@@ -49,6 +54,10 @@ def give_bridge(hosts, name):
         Path(host.dir, "bridges", name).mkdir(parents=True)
 
 
+def mib_of(host):
+    return PLAN.sizes[host.n][1]
+
+
 def nodes_on(host):
     domains = [dict(word.split("=", 1) for word in text.split()) for text in host.sim("list").split(";") if text]
     return [Node(domain["name"], host, domain["parked"] != "0", domain["cpu"] != "0", domain.get("bridge"))
@@ -56,13 +65,21 @@ def nodes_on(host):
 
 
 class Job:
-    def __init__(self, name, domain, size, vcpus):
-        self.name, self.domain, self.size, self.vcpus = name, domain, size, vcpus
+    """`name` is as in the queue, such as "group[1-2]"."""
+
+    def __init__(self, name, domain, size, vcpus, mib=128):
+        self.name, self.domain, self.size, self.vcpus, self.mib = name, domain, size, vcpus, mib
+        self.env, _, self.node_list = name.rstrip("]").partition("[")
+        self.is_idle = False  # its nodes don't compute
         self.nodes, self.worked_s = [], 0
         self.stopped_on = []  # the host of each node, while it waits for a start
         self.lan = []  # the hosts that have its declared bridge, which has its name
         self.declared_at = 0
         self.is_ordered = False  # it should wait or have its turn, since no command is changing it
+
+    def has(self, guest):
+        env, _, number = guest.partition("-")
+        return env == self.env and (not self.node_list or number in self.node_list.split("-"))
 
     @property
     def parked(self):
@@ -76,8 +93,9 @@ class Scene:
         self.jobs, self.rows, self.home, self.drained, self.promise = jobs, rows, home, drained, promise
         self.users = collections.defaultdict(list)  # by host: the job of each node that isn't parked
         for job in jobs:
+            has_turn = not job.is_idle or rows.get(job.name, {}).get("state") == "running"
             for node in job.nodes:
-                self.users[node.host] += [job] * (not node.is_parked)
+                self.users[node.host] += [job] * (has_turn and not node.is_parked)
 
     def free_cpus(self, host):
         return cpus_of(host) - sum(job.vcpus for job in self.users[host])
@@ -85,11 +103,16 @@ class Scene:
     def are_free(self, job, hosts):
         return all(n * job.vcpus <= self.free_cpus(host) for host, n in collections.Counter(hosts).items())
 
+    def seats(self, job, host):
+        """A quarter of the host's memory is left for dom0, and for what Violin keeps free."""
+        taken_mib = sum(other.mib for other in self.jobs for node in other.nodes if node.host is host)
+        return max(0, min(self.free_cpus(host) // job.vcpus, (mib_of(host) * 3 // 4 - taken_mib) // job.mib))
+
     def has_room(self, job):
         if job.stopped_on:
-            return self.drained not in job.stopped_on and self.are_free(job, job.stopped_on)
-        seats = [max(0, self.free_cpus(host)) // job.vcpus for host in self.home if host is not self.drained]
-        return sum(seats) >= job.size
+            return all(host is not self.drained and n <= self.seats(job, host)
+                       for host, n in collections.Counter(job.stopped_on).items())
+        return sum(self.seats(job, host) for host in self.home if host is not self.drained) >= job.size
 
     def faults_of(self, job):
         row = self.rows.get(job.name, {"state": "missing"})
@@ -137,7 +160,9 @@ class Scene:
             if len(set(users)) > 1 and self.free_cpus(host) < 0 and not self.is_within_share(host):
                 yield f"{' and '.join(sorted({job.name for job in users}))} share the CPUs of {host.name}", WRONG_FOR
         for job in self.jobs:
-            if job.is_ordered:
+            if job.is_idle and self.rows.get(job.name, {}).get("state") == "running":
+                yield f"{job.name} is idle, and keeps its turn", IDLE_FOR
+            if job.is_ordered and not job.is_idle:
                 yield from self.faults_of(job) if job.domain is self.home else self.faults_of_lenders(job)
 
 
@@ -223,23 +248,25 @@ class Turns:
             pass
         job.is_ordered = False
 
+    def hosts_of(self, job):
+        return [host for host in self.world.home for guest in call(host.socket, "guests", {"off": 1}) if job.has(guest["name"])]
+
     def start_again(self, job, need_s):
         self.must(f"env stop {job.name} --force")
-        job.stopped_on = [host for host in self.world.home for guest in call(host.socket, "guests", {"off": 1})
-                          if env_of(guest["name"]) == job.name]
+        job.stopped_on = self.hosts_of(job)
         if len(job.stopped_on) == job.size and self.await_turn(job, f"env start {job.name}"):
             self.work(job, need_s)
 
     def remove(self, job):
         def is_gone():
-            self.give(f"env remove {job.name} --force --yes", job.domain)
-            return not any(env["name"] == job.name for host in job.domain
+            self.give(f"env remove {job.env} --force --yes", job.domain)
+            return not any(env["name"] == job.env for host in job.domain
                            for env in call(host.socket, "env.list", {}))
 
         job.is_ordered = False
         wait_for(f"{job.name} is gone", is_gone, 300, 10)
         self.jobs.remove(job)
-        self.removed.add(job.name)
+        self.removed.add(job.env)
 
     def draw_job(self, name, domain, lender=()):
         """It fits the domain, and needs much of it. Each of its nodes also fits a host of the lender."""
@@ -290,10 +317,54 @@ class Turns:
                         self.start_again(job, need_s)
             self.remove(job)
 
+    # ---- several jobs in one cluster
+
+    def make_cluster(self):
+        """Returns its jobs. Each fits the largest host, which may lack the memory for both."""
+        largest = max(self.world.home, key=cpus_of)
+        vcpus, mib = cpus_of(largest) // 2, min(mib_of(largest) * 3 // 10, LARGEST_MIB)
+        self.must(f"env create {CLUSTER} --guests 4 --vcpus {vcpus} --kernel vmlinuz --memory {mib}")
+        self.must(f"env stop {CLUSTER}")
+        return [Job(f"{CLUSTER}[{nodes}]", self.world.home, 2, vcpus, mib) for nodes in CLUSTER_JOBS]
+
+    def await_start(self, job, run_time_s):
+        """Returns whether the job runs. One start in eight is given up if it has to wait."""
+        with contextlib.suppress(*UNREACHABLE):
+            job.stopped_on = self.hosts_of(job)
+        command = self.give(f"env start {CLUSTER} {job.node_list} --run-time {run_time_s}s --timeout 5")
+        gives_up_at = command.began + self.dice.choice([20] + [float("inf")] * 7)
+
+        job.is_ordered = True
+        while not self.world.ending.wait(LOOK_EVERY) and clock.monotonic() < gives_up_at:
+            state = self.rows.get(job.name, {}).get("state")
+            if state == "running" and len(job.nodes) == job.size:
+                return True
+            if not state and self.was_disturbed_since(command.began):
+                break
+        job.is_ordered = False
+        return False
+
+    def starts_in_cluster(self, job):
+        while not self.world.ending.wait(self.dice.uniform(1, 20)):
+            need_s = self.dice.randrange(30, 120)
+            has_run = self.await_start(job, need_s * self.dice.choice([1, 4, 40]))
+            if has_run:
+                job.is_idle = False
+                self.work(job, need_s)
+
+            end = self.dice.choice(["--force", "--save", "idle"]) if has_run else "--force"
+            self.world.note(f"a start ends with {end}")
+            if end == "idle":
+                job.is_idle = True
+                self.world.ending.wait(self.dice.uniform(30, 120))
+            elif end == "--force" or not self.give(f"env stop {CLUSTER} {job.node_list} --save").ok:
+                self.must(f"env stop {CLUSTER} {job.node_list} --force")
+            job.is_idle &= end == "idle"
+
     # ---- looking
 
     def look_at_nodes(self):
-        """Each node wants all its CPUs. Returns whether all hosts have answered."""
+        """Each node wants all its CPUs, unless its job is idle. Returns whether all hosts have answered."""
         nodes, is_whole = [], True
         for host in self.world.lab.hosts:
             try:
@@ -302,13 +373,13 @@ class Turns:
                 is_whole = False
 
         for job in list(self.jobs):
-            job.nodes = [node for node in nodes if env_of(node.name) == job.name]
+            job.nodes = [node for node in nodes if job.has(node.name)]
             self.check_bridges(job)
             job.worked_s += LOOK_EVERY * (bool(job.nodes) and not job.parked)
             for node in job.nodes:
                 with contextlib.suppress(*UNREACHABLE):
-                    if not node.is_busy:
-                        node.host.sim(f"load {node.name} cpu={100 * job.vcpus}")
+                    if node.is_busy == job.is_idle:
+                        node.host.sim(f"load {node.name} cpu={0 if job.is_idle else 100 * job.vcpus}")
         return is_whole
 
     def look_at_queue(self):
@@ -316,7 +387,7 @@ class Turns:
         with contextlib.suppress(*UNREACHABLE):
             queue = call(self.dice.choice(self.world.home).socket, "queue", {})
             self.representative = self.world.hosts.get(queue.get("representative"), self.representative)
-            self.rows = {row["name"]: row for row in queue["jobs"]}
+            self.rows = {row["label"]: row for row in queue["jobs"]}
 
         for name, row in self.rows.items():
             if before.get(name, {}).get("state") != row["state"]:
@@ -340,13 +411,13 @@ class Turns:
     # ---- mishaps
 
     def drain(self, host):
-        """The rules hold while it is drained, too. Its nodes must leave if another host is as large."""
+        """The rules hold while it is drained, too. Its small nodes must leave if another host is as large."""
         self.world.note("drain")
         self.drained = host
         self.must(f"drain {host.name} --within-domain")
         self.world.ending.wait(2 * WRONG_FOR)
         if any(other is not host and cpus_of(other) >= cpus_of(host) for other in self.world.home):
-            wait_for(f"the jobs have left {host.name}", lambda: not nodes_on(host))
+            wait_for(f"the jobs have left {host.name}", lambda: all(env_of(node.name) == CLUSTER for node in nodes_on(host)))
         self.must(f"undrain {host.name}")
         self.drained, self.drain_changed_at = None, clock.monotonic()
 
@@ -370,12 +441,15 @@ class Turns:
     def play(self, times):
         self.set_mode("auto")
         self.world.ending.clear()
+        self.jobs += (in_cluster := self.make_cluster())
         threads = [start(self.world, self.own_jobs, lane) for lane in range(LANES)] + [start(self.world, self.watch)]
+        threads += [start(self.world, self.starts_in_cluster, job) for job in in_cluster]
         if self.world.away:
             threads += [start(self.world, self.lenders_jobs), start(self.world, self.change_promises)]
         self.cause_mishaps(times)
         self.world.ending.set()
         await_end(threads)
+        self.remove(in_cluster[0])
 
         self.set_mode("observe")
         checks.check_leftovers(self.world, self.removed)

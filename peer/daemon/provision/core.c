@@ -23,6 +23,8 @@ void provision_free(struct provision *m)
         m->jobs = j->next;
         free(j);
     }
+    if (m)
+        provision_deposits_free(m);
     free(m);
 }
 
@@ -79,7 +81,8 @@ enum provision_right provision_question_needs(const uint8_t *data, size_t len)
         return PROVISION_ANYBODY;
 
     bool stops = q.stops || (q.ask == PROVISION_ASK_SET && q.want != WANT_RUN);
-    return stops || q.ask == PROVISION_ASK_SEND ? PROVISION_NEEDS_OPERATE : PROVISION_NEEDS_ENV;
+    bool may_migrate = q.ask == PROVISION_ASK_SEND || q.ask == PROVISION_ASK_DEPOSIT;
+    return stops || may_migrate ? PROVISION_NEEDS_OPERATE : PROVISION_NEEDS_ENV;
 }
 
 const char *provision_would_change(struct provision *m, const uint8_t *data, size_t len,
@@ -124,6 +127,8 @@ int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, 
     m->due = now;
     if (q.ask == PROVISION_ASK_WHAT)
         provision_job_what(m, &q, &a);
+    else if (q.ask == PROVISION_ASK_DEPOSIT && m->cfg.hooks.is_away)
+        provision_deposit_asked(m, now, from, &q, &a);
     else if (is_for_lock)
         provision_lock_asked(m, now, from, &q, &a);
     else
@@ -229,10 +234,11 @@ void provision_tick(struct provision *m, vi_time now)
         return;
     m->due = VI_NEVER;
     provision_guest_tick(m, now);
+    bool keeps_deposits = provision_deposits_tick(m, now);
     (void)provision_jobs_dequeue(m, now);
     provision_job_tick(m, now);
     m->due = provision_jobs_dequeue(m, now) ? now : next_tick(m, now);
-    if (provision_jobs_sweep(m, now) && m->due == VI_NEVER)
+    if ((provision_jobs_sweep(m, now) || keeps_deposits) && m->due == VI_NEVER)
         m->due = now + SWEEP_EVERY;
 }
 

@@ -289,6 +289,9 @@ struct provision_hooks {
      * VI_EAGAIN while it is on its way, 0 if it isn't here, or an error with why. */
     int (*send)(void *arg, const struct vi_id *env, const struct vi_id *guest,
                 const struct vi_id *to, char why[PROVISION_WHY]);
+    /* Has that member died, or left? Without this hook, a job that waits has no deputy. With it,
+     * `arbiters` and `knows_serials` are needed. */
+    bool (*is_away)(void *arg, const struct vi_id *host);
     /* Will it never answer again? May be NULL. */
     bool (*is_revoked)(void *arg, const struct vi_id *host);
     /* Has a host only just come, and not said yet how much room it has? May be NULL. */

@@ -443,6 +443,8 @@ void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id 
         return;
     }
     if (q->ask == PROVISION_ASK_LIST) {
+        if (q->stops)
+            provision_take_deposits(m, now, &q->env);
         provision_withdraw_starts(m, &q->env, q->stops);
         provision_list(m, now, from, q, a);
         return;

@@ -39,7 +39,11 @@ enum provision_ask {
     PROVISION_ASK_SEND,
     /* `guest` belongs to `node_job` from now on, unless it is off. The answers are those of SEND.
      */
-    PROVISION_ASK_ASSIGN
+    PROVISION_ASK_ASSIGN,
+    /* `description` is the record of a job that waits, or empty once that is over. The deputy
+     * answers GUEST_LEASED or GUEST_REFUSED. If it has gone on with the job, it answers GUEST_WAIT,
+     * and then GUEST_COMMITTED, or GUEST_STOPPED if the job was withdrawn. */
+    PROVISION_ASK_DEPOSIT
 };
 
 /* The state of a guest, as its host tells it. The numbers are sent to other hosts. */
@@ -307,6 +311,15 @@ struct provision_turn {
     unsigned counted_vcpus; /* that ran when it began to wait */
 };
 
+/* A waiting job's dealings with the member that goes on with it if this host is away. */
+struct provision_deputy {
+    struct vi_id host, asked; /* the one that has its record, and the last that was asked */
+    bool may_have_gone_on;    /* so the job doesn't, until it knows */
+    unsigned failures;
+    uint64_t token;
+    vi_time again;
+};
+
 /* How far a START is with the choice of its hosts. */
 struct provision_start {
     enum { START_UNPLACED, START_CLAIMING, START_MIGRATING, START_PLACED } stage;
@@ -345,6 +358,7 @@ struct provision_job {
     struct provision_census census;
     struct provision_away away;
     struct provision_turn turn;
+    struct provision_deputy deputy;
     struct provision_nodes nodes;
     struct provision_start start;
     /* What a START gives its environment, but only once nothing refuses that START. */
@@ -372,6 +386,8 @@ struct provision {
     uint64_t next_token;
     struct provision_guest guest[PROVISION_HERE];
     struct provision_job *jobs;
+    struct provision_deposit *deposits; /* of other hosts' jobs */
+    unsigned n_deposits;
     struct provision_grant grant[PROVISION_GRANTS];
     struct provision_deleted {
         struct vi_id disk;
@@ -434,6 +450,7 @@ void provision_order_surveyed(struct provision *m, vi_time now, struct provision
                               const struct provision_survey *s);
 void provision_order_answered(struct provision *m, vi_time now, struct provision_job *j,
                               struct provision_item *i, const struct provision_answer *a);
+struct provision_job *provision_job_of(const struct provision *m, const struct vi_id *id);
 int provision_job_write(struct provision *m, struct provision_job *j);
 /* Removes a job's record. If that fails, the ticks after its end try again. */
 /* Until the job looks again at a host that is at work. */
@@ -540,6 +557,22 @@ struct node_job provision_node_job(const struct provision_job *j);
 /* Stores a node's job as a SET or an ASSIGN says. False: that has failed, and `a` says so. */
 bool provision_assign(struct provision *m, vi_time now, struct kept_guest *g,
                       const struct provision_question *q, struct provision_answer *a);
+
+/* place/core_deputy.c */
+/* Gives the record of a job that waits to its deputy, if that is due. */
+void provision_deposit(struct provision *m, vi_time now, struct provision_job *j);
+void provision_deposit_end(struct provision *m, struct provision_job *j);
+void provision_deposit_answered(struct provision *m, vi_time now, struct provision_job *j, int err,
+                                const struct provision_answer *a);
+void provision_deposit_asked(struct provision *m, vi_time now, const struct vi_id *from,
+                             const struct provision_question *q, struct provision_answer *a);
+/* Notes how a job has ended, for the host from which it may have been taken over. */
+void provision_note_outcome(struct provision *m, const struct provision_job *j);
+/* Takes the environment's jobs of absent hosts over at once, so that a stop finds them. */
+void provision_take_deposits(struct provision *m, vi_time now, const struct vi_id *env);
+/* Takes jobs over whose hosts have been away for long. Returns whether others may follow. */
+bool provision_deposits_tick(struct provision *m, vi_time now);
+void provision_deposits_free(struct provision *m);
 
 /* place/core_table.c */
 /* A new job is all zeros, and goes at the next tick unless it is `used`. NULL: no memory. */

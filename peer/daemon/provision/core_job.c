@@ -41,11 +41,13 @@ void provision_job_over(struct provision *m, struct provision_job *j, int err, c
     struct provision_effect *fx = provision_push(m, PROVISION_FX_OVER);
     provision_unlock(m, j);
     provision_turn_end(m, j);
+    provision_deposit_end(m, j);
     provision_job_forget(m, j);
     provision_fault(m, "envmake.job.over");
     j->phase = JOB_OVER;
     j->away.retries = false;
     j->err = err;
+    provision_note_outcome(m, j);
     if (why != j->why)
         provision_say(j->why, why);
     if (!fx)
@@ -361,6 +363,8 @@ void provision_job_answered(struct provision *m, vi_time now, uint64_t token, in
 {
     for (struct provision_job *j = m->jobs; j; j = j->next) {
         bool works = j->used && j->phase != JOB_OVER && j->phase != JOB_DROPPING;
+        if (works && j->deputy.token == token)
+            provision_deposit_answered(m, now, j, err, a);
         if (works && j->lock.token == token)
             provision_lock_answered(now, j, err, a);
         for (unsigned k = 0; works && k < PROVISION_AT_ONCE; k++)
@@ -660,7 +664,7 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
     }
 }
 
-static struct provision_job *job_of(const struct provision *m, const struct vi_id *id)
+struct provision_job *provision_job_of(const struct provision *m, const struct vi_id *id)
 {
     struct provision_job *j = m->jobs;
 
@@ -672,7 +676,7 @@ static struct provision_job *job_of(const struct provision *m, const struct vi_i
 bool provision_find_job(const struct provision *m, const struct vi_id *id,
                         struct provision_job_view *out)
 {
-    const struct provision_job *j = job_of(m, id);
+    const struct provision_job *j = provision_job_of(m, id);
 
     if (j)
         show(j, out);
@@ -682,7 +686,7 @@ bool provision_find_job(const struct provision *m, const struct vi_id *id,
 int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id)
 {
     static const char why[] = "an operator has cancelled it";
-    struct provision_job *j = job_of(m, id);
+    struct provision_job *j = provision_job_of(m, id);
     bool is_unbegun = j && ((j->is_queued && j->phase == JOB_PLACING) ||
                             (j->kind == PROVISION_START && j->phase == JOB_LOOKING));
 

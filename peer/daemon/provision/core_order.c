@@ -155,6 +155,8 @@ static struct provision_job *begin(struct provision *m, vi_time now, const struc
     bool way = true; /* no job stands in the way */
 
     m->due = now;
+    if (kind == PROVISION_STOP)
+        provision_take_deposits(m, now, env);
     for (j = m->jobs; j; j = j->next)
         if (j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env))
             way &= provision_goes_beside(j, kind, nodes) ||

@@ -21,7 +21,7 @@ struct stored_job {
 static const struct codec question_codec = CODEC(provision_question, PROVISION_QUESTION_MAX,
     F_TUPLE(
         F_CONST(KIND_QUESTION),
-        F_RANGE(provision_question, ask, 1, PROVISION_ASK_ASSIGN),
+        F_RANGE(provision_question, ask, 1, PROVISION_ASK_DEPOSIT),
         F_BYTES(provision_question, job),
         F_BYTES(provision_question, guest),
         F_BYTES(provision_question, env),
@@ -175,7 +175,8 @@ static const struct codec waiting_codec = CODEC(provision_job, PROVISION_RECORD_
         F_BOOL(provision_job, turn.overlaps),
         F_BOOL(provision_job, turn.has_overlapped),
         F_ANY(provision_job, turn.request.numbers),
-        F_WHEN(provision_job, kind, IS(PROVISION_MAKE), F_TEXT(provision_job, turn.nodes_in))),
+        F_WHEN(provision_job, kind, IS(PROVISION_MAKE), F_TEXT(provision_job, turn.nodes_in)),
+        F_NIL_IF_ZERO(provision_job, deputy.host, F_BYTES(provision_job, deputy.host))),
     F_LATER));
 /* clang-format on */
 

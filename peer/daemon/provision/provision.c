@@ -139,6 +139,11 @@ static bool is_revoked(void *arg, const struct vi_id *host)
     return keyring_revoked(d->keyring, host);
 }
 
+static bool is_away(void *arg, const struct vi_id *host)
+{
+    return !net_is_alive(arg, host);
+}
+
 /* A job repeats its order, so this also ends a start that waits for memory. */
 static int check_start(struct daemon *d, const struct guest_status *s, char *why, size_t cap)
 {
@@ -247,6 +252,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .candidates = provision_search,
                                        .request = places_request,
                                        .is_revoked = is_revoked,
+                                       .is_away = is_away,
                                        .newcomers = provision_newcomers,
                                        .domains = provision_domains,
                                        .is_abroad = provision_domain_of,

@@ -14,6 +14,7 @@ struct queue_times {
 
 struct queue {
     struct turns *core;
+    queue_sleepers *sleeping_slots;
     rpc_forward *forward;
     bool has_looked; /* at a list of guests, since this process began */
     bool has_new_list;

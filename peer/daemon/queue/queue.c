@@ -76,7 +76,7 @@ static struct turns_config configured(struct daemon *d)
         .period = d->cfg.evaluation_period * VI_SEC,
         .abroad_kb_s = moves.bandwidth_kbps,
         .hooks = {moves.hooks, terms, queue_list_guests, next_peer, may_wish, leads_move,
-                  envmove_avoids, needs},
+                  envmove_avoids, needs, d->queue ? d->queue->sleeping_slots : NULL},
         .cooldown = (vi_time)vi_greater((uint64_t)d->cfg.cooldown, hourly_s) * VI_SEC,
         .no_return = d->cfg.no_return * VI_SEC};
 }
@@ -251,4 +251,14 @@ int queue_planned(const struct daemon *d, const struct vi_id *env, struct vi_id 
 struct turn_here queue_here(const struct daemon *d, const struct vi_id *job)
 {
     return turns_here(d->queue->core, job);
+}
+
+struct turn_waking queue_waking(const struct daemon *d)
+{
+    return turns_waking(d->queue->core);
+}
+
+void queue_use_sleepers(struct daemon *d, queue_sleepers *slots)
+{
+    d->queue->sleeping_slots = slots;
 }

@@ -28,6 +28,11 @@ void queue_wish(struct daemon *d, const struct vi_id *env, const struct turn_req
 void queue_verdict(struct daemon *d, const struct vi_id *job, struct turn_verdict *out);
 int queue_planned(const struct daemon *d, const struct vi_id *env, struct vi_id out[TURN_NODES]);
 struct turn_here queue_here(const struct daemon *d, const struct vi_id *job);
+struct turn_waking queue_waking(const struct daemon *d);
+
+/* Tells the queue whom to ask for `sleeping_slots` of struct turns_hooks. */
+typedef unsigned queue_sleepers(void *daemon, unsigned vcpus, uint64_t kb);
+void queue_use_sleepers(struct daemon *d, queue_sleepers *slots);
 
 /* nodes.c */
 /* Returns the serial of the job to which a node on this host belongs. */

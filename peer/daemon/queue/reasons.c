@@ -53,7 +53,8 @@ const char *queue_why(enum turn_why why)
         [TURN_WHY_OVERLAP] = "another job has some of its nodes",
         [TURN_WHY_JOINS] = "it joins the job that has its nodes, and that doesn't run just now",
         [TURN_WHY_JOINED] = "it is joining the job that has its nodes",
-        [TURN_WHY_UNCLAIMED] = "it is taking its idle nodes over"};
+        [TURN_WHY_UNCLAIMED] = "it is taking its idle nodes over",
+        [TURN_WHY_WAKING] = "sleeping hosts are being woken for it"};
 
     return texts[why];
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/daemon/queue/queue.h"
 
 #define ABOUT_AS_LARGE 0.9             /* of a host's CPU capacity */
 #define TICK           (900 * VI_MSEC) /* the loop turns once a second at least */
@@ -86,6 +87,13 @@ bool sleep_wakes_host_for(const struct daemon *d, const struct policy_needs *nee
     return sleep_wakes_host(d->sleep->core, room_for(d, needs));
 }
 
+unsigned sleep_slots_for(void *daemon, unsigned vcpus, uint64_t kb)
+{
+    const struct daemon *d = daemon;
+
+    return sleep_slots(d->sleep->core, (struct sleep_room){kb, 100.0 * vcpus});
+}
+
 /* Finds the largest guest that should leave, and for which the policy has found no host. */
 static void find_guest(struct daemon *d, vi_time now, struct sleep_facts *f)
 {
@@ -125,6 +133,10 @@ static void tick(struct daemon *d, vi_time now)
                             .ways = d->sleep->ways};
 
     if (sleep_host_at(d->sleep->core, 1)) { /* other hosts have notes */
+        const struct turn_waking job = queue_waking(d);
+
+        f.nodes = job.nodes;
+        f.node = (struct sleep_room){job.kb, 100.0 * job.vcpus};
         find_guest(d, now, &f);
         f.witnesses = most_witnesses(d);
     }

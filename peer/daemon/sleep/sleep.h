@@ -7,6 +7,8 @@
 
 /* ---- sleep.c ---- */
 int sleep_open(struct daemon *d, char *why, size_t cap);
+/* As queue_sleepers. */
+unsigned sleep_slots_for(void *daemon, unsigned vcpus, uint64_t kb);
 void sleep_turn(struct daemon *d, vi_time now);
 void sleep_end(struct daemon *d);
 /* As `wakes_host` of struct policy_config. */

@@ -194,6 +194,8 @@ static void stop_waiting(struct provision *m, vi_time now, struct provision_job 
         provision_order_look(now, j);
         j->away.retries = false;
     }
+    if (has_come)
+        provision_deposit_end(m, j);
     j->turn.has_come = has_come;
     j->turn.cue = cue;
     j->turn.has_returned = false;
@@ -239,6 +241,11 @@ void provision_turn_tick(struct provision *m, vi_time now, struct provision_job 
         return;
 
     j->turn.again = now + WISH_EVERY;
+    if (j->phase == JOB_WAITING)
+        provision_deposit(m, now, j);
+    if (j->deputy.may_have_gone_on)
+        return;
+
     if (wishes)
         wish(m, now, j);
     if (j->phase != JOB_WAITING || provision_outlives_grant(m, j))
@@ -262,6 +269,7 @@ void provision_turn_resume(struct provision *m, vi_time now, struct provision_jo
 
     j->turn.since = now - (waited > 0 ? waited : 0);
     j->turn.is_noted = j->turn.is_resumed = true;
+    j->deputy.may_have_gone_on = !vi_id_is_zero(&j->deputy.host);
     j->start.numbers = j->turn.request.numbers;
     if (j->kind == PROVISION_MAKE)
         (void)describe_making(m, j, &j->turn.request);

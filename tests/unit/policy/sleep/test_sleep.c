@@ -258,6 +258,22 @@ static void a_guest_gets_the_host_that_suits_it(void **state)
     assert_int_equal(d->host[7].called, SLEEP_FOR_GUEST);
 }
 
+static void a_job_gets_as_many_hosts_as_it_lacks(void **state)
+{
+    struct sleep_facts *representative = &d->host[1].facts;
+
+    (void)state;
+    d->host[9].facts.needed = true; /* it is the reserve */
+    assert_int_equal(on_after(40), 3);
+    representative->node = (struct sleep_room){GIB, representative->room.pct / 2};
+    assert_int_equal(sleep_slots(d->host[1].core, representative->node), 2 * (HOSTS - 3));
+
+    representative->nodes = 3;
+    (void)on_after(1);
+    representative->nodes = 0;
+    assert_int_equal(on_after(10), 5);
+}
+
 static void hosts_wake_for_certificates_and_for_good(void **state)
 {
     (void)state;
@@ -316,6 +332,7 @@ int main(void)
         TEST(nobody_goes_down_unconfirmed),
         TEST(a_host_that_stays_up_comes_back_and_rests),
         TEST(a_guest_gets_the_host_that_suits_it),
+        TEST(a_job_gets_as_many_hosts_as_it_lacks),
         TEST(hosts_wake_for_certificates_and_for_good),
         TEST(a_note_of_an_earlier_run_is_replaced),
         TEST(the_notes_of_further_hosts_are_refused),

@@ -379,6 +379,25 @@ static void test_further_nodes_wait_for_a_job_that_comes_first(void **state)
     assert_int_equal(j->parkings + other->parkings, 0);
 }
 
+static void test_hosts_are_woken_for_a_job_that_then_fits(void **state)
+{
+    (void)state;
+    open_world(2, 0);
+    begin((struct job){.run_time_s = HOUR});
+    w.sleeping_slots = 1;
+    struct job *j = order((struct job){.nodes = 3, .run_time_s = 9 * HOUR});
+
+    run_for(VI_MIN);
+    assert_int_equal(j->stage, WAITS);
+    assert_int_equal(turns_waking(w.host[0].core).nodes, 0);
+
+    w.sleeping_slots = 5;
+    RUN_UNTIL(j->verdict.why == TURN_WHY_WAKING, 2 * PERIOD);
+    assert_int_equal(turns_waking(w.host[0].core).nodes, 2);
+    end_job(j);
+    RUN_UNTIL(!turns_waking(w.host[0].core).nodes, 2 * PERIOD);
+}
+
 static void test_a_cancelled_job_leaves_the_queue(void **state)
 {
     (void)state;
@@ -640,6 +659,7 @@ int main(void)
         WORLD_TEST(test_stopped_nodes_that_crowd_one_host_are_spread),
         WORLD_TEST(test_further_nodes_wait_for_a_job_that_comes_first),
         WORLD_TEST(test_stopped_nodes_migrate_to_free_cpus_before_they_start),
+        WORLD_TEST(test_hosts_are_woken_for_a_job_that_then_fits),
         WORLD_TEST(test_a_cancelled_job_leaves_the_queue),
         WORLD_TEST(test_a_cancelled_job_gives_its_place_back),
         WORLD_TEST(test_a_domain_without_jobs_falls_silent),

@@ -103,6 +103,7 @@ static struct world {
 
     unsigned n_hosts, n_jobs, n_flying;
     unsigned n_bystanders; /* further hosts, of which there are only summaries */
+    unsigned sleeping_slots;
     struct host host[HOSTS_MOST];
     struct job job[JOBS_MOST];
     struct turn_guest listed[GUESTS_MOST];
@@ -295,6 +296,12 @@ static inline bool hook_next_peer(void *arg, vi_time now, size_t *pos, struct pl
 
     *out = (struct place_host){.id = id_of('b', (*pos)++), .age = VI_SEC};
     return true;
+}
+
+static inline unsigned hook_sleeping_slots(void *arg, unsigned vcpus, uint64_t kb)
+{
+    (void)arg, (void)vcpus, (void)kb;
+    return w.sleeping_slots;
 }
 
 static inline bool hook_may_wish(void *arg, const struct vi_id *host)
@@ -503,8 +510,9 @@ static inline void start_daemon(struct host *h)
                                           .representative = hook_representative,
                                           .env = hook_env,
                                           .domains = hook_domains};
-    const struct turns_hooks hooks = {domains,       hook_terms,      hook_guests, hook_next_peer,
-                                      hook_may_wish, hook_leads_move, NULL,        hook_needs};
+    const struct turns_hooks hooks = {domains,        hook_terms,    hook_guests,
+                                      hook_next_peer, hook_may_wish, hook_leads_move,
+                                      NULL,           hook_needs,    hook_sleeping_slots};
     h->core = must_have(turns_new(
         &(struct turns_config){h->id, h->policy, PERIOD, GIB, hooks, .cooldown = w.cooldown}));
     trace(h, NULL, "its daemon starts");

@@ -1,0 +1,234 @@
+/* Lets an order that waits for its turn outlive its host. Pure; see core.h.
+ *
+ * The host keeps depositing the order's record with another member, its *deputy*. Once the host has
+ * been away for a minute, the deputy goes on with a copy of the order. A host that is back asks its
+ * deputy first, and takes the order back if the copy still waits. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+#define FIRST_AFTER   (2 * VI_SEC) /* most orders have their turn before */
+#define RENEW_EVERY   (10 * VI_SEC)
+#define TAKEN_AFTER   (60 * VI_SEC)
+#define OUTCOME_KEPT  (30 * 24 * VI_HOUR)
+#define DEPOSITS_MOST (4 * PROVISION_WAITING)
+
+struct provision_deposit {
+    struct provision_deposit *next;
+    struct vi_id asker, env, copy; /* `copy` is the id that the order has here */
+    vi_time heard_at;
+    bool is_taken;
+    enum provision_state outcome; /* of the copy, as its asker is told; else GUEST_NONE */
+    size_t len;
+    uint8_t record[PROVISION_DESCRIPTION];
+};
+
+/* ---- at the order's host ---- */
+
+/* The guests that the copy makes get other UUIDs, so no host takes one order for the other. */
+static struct vi_id id_of_copy(const struct provision_job *j)
+{
+    struct vi_id id;
+
+    vi_id_hash(&id, "violin deputy", j->id.b, VI_ID_SIZE, NULL, 0);
+    return id;
+}
+
+static int encode_copy(const struct provision_job *j, uint8_t out[PROVISION_DESCRIPTION])
+{
+    struct provision_job copy = *j;
+
+    copy.id = id_of_copy(j);
+    copy.fresh = false; /* the deputy may lack an image, and then the environment must stay */
+    copy.deputy = (struct provision_deputy){0};
+    return provision_job_encode(&copy, out, PROVISION_DESCRIPTION);
+}
+
+/* Returns false if there is no other member. After a refusal or a silence, the next one is tried.
+ */
+static bool choose_deputy(const struct provision *m, struct provision_job *j)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    const struct vi_id key = provision_lock_key(j->name);
+    struct vi_id member[PROVISION_ARBITERS];
+    unsigned n = h->arbiters(h->arg, &key, member), at = j->deputy.failures % n;
+
+    j->deputy.asked = member[vi_id_equal(&member[at], &m->cfg.self) ? (at + 1) % n : at];
+    return !vi_id_equal(&j->deputy.asked, &m->cfg.self);
+}
+
+void provision_deposit(struct provision *m, vi_time now, struct provision_job *j)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    struct provision_deputy *d = &j->deputy;
+    uint8_t record[PROVISION_DESCRIPTION];
+    if (!h->is_away || d->token || now < d->again || now - j->turn.since < FIRST_AFTER)
+        return;
+
+    d->again = now + RENEW_EVERY;
+    d->asked = d->host;
+    if (vi_id_is_zero(&d->host) && !(h->knows_serials(h->arg, &j->env) && choose_deputy(m, j)))
+        return;
+
+    int len = encode_copy(j, record);
+    const struct provision_question q = {PROVISION_ASK_DEPOSIT, id_of_copy(j), .env = j->env,
+                                         .description = record, .len = (size_t)len};
+    if (len < 0)
+        d->may_have_gone_on = false;
+    else if (provision_ask(m, &d->asked, ++m->next_token, &q))
+        d->token = m->next_token;
+}
+
+void provision_deposit_end(struct provision *m, struct provision_job *j)
+{
+    const struct provision_question q = {PROVISION_ASK_DEPOSIT, id_of_copy(j), .env = j->env};
+    const struct vi_id *host = vi_id_is_zero(&j->deputy.host) ? &j->deputy.asked : &j->deputy.host;
+
+    if (!vi_id_is_zero(host))
+        (void)provision_ask(m, host, ++m->next_token, &q);
+    j->deputy = (struct provision_deputy){0};
+}
+
+void provision_deposit_answered(struct provision *m, vi_time now, struct provision_job *j, int err,
+                                const struct provision_answer *a)
+{
+    struct provision_deputy *d = &j->deputy;
+    bool has_failed = err || a->state == GUEST_REFUSED;
+    /* A host that has just started may not be known to its deputy yet. */
+    bool is_too_early = has_failed && d->may_have_gone_on && now - j->since < PROVISION_NO_ANSWER;
+
+    d->token = 0;
+    if (j->phase != JOB_WAITING)
+        return;
+
+    d->may_have_gone_on = is_too_early || (!err && a->state == GUEST_WAIT);
+    if (d->may_have_gone_on) {
+        d->again = now + PROVISION_SOON;
+    } else if (has_failed) {
+        d->host = (struct vi_id){0};
+        d->failures++;
+    } else if (a->state == GUEST_COMMITTED) {
+        provision_job_over(m, j, 0, "another host has carried it out while this one was away");
+    } else if (a->state == GUEST_STOPPED) {
+        provision_job_over(m, j, VI_ECANCELED, PROVISION_WITHDRAWN);
+    } else if (!vi_id_equal(&d->host, &d->asked)) {
+        d->host = d->asked;
+        (void)provision_job_write(m, j);
+    }
+}
+
+/* ---- at its deputy ---- */
+
+/* Returns the link to that deposit, or to the end of the list. */
+static struct provision_deposit **link_to(struct provision *m, const struct vi_id *copy)
+{
+    struct provision_deposit **link = &m->deposits;
+
+    while (*link && !vi_id_equal(&(*link)->copy, copy))
+        link = &(*link)->next;
+    return link;
+}
+
+static void drop(struct provision *m, struct provision_deposit **link)
+{
+    struct provision_deposit *x = *link;
+
+    *link = x->next;
+    m->n_deposits--;
+    free(x);
+}
+
+void provision_deposits_free(struct provision *m)
+{
+    while (m->deposits)
+        drop(m, &m->deposits);
+}
+
+void provision_deposit_asked(struct provision *m, vi_time now, const struct vi_id *from,
+                             const struct provision_question *q, struct provision_answer *a)
+{
+    struct provision_deposit **link = link_to(m, &q->job);
+    struct provision_job *copy = provision_job_of(m, &q->job);
+
+    a->state = *link && q->len ? (*link)->outcome : GUEST_NONE;
+    if (copy && copy->phase != JOB_WAITING && copy->phase != JOB_OVER)
+        a->state = GUEST_WAIT;
+    if (a->state != GUEST_NONE)
+        return;
+
+    if (*link)
+        drop(m, link);
+    if (copy && copy->phase == JOB_WAITING)
+        provision_job_over(m, copy, VI_ECANCELED, "the host on which it was ordered is back");
+    if (copy)
+        copy->used = copy->written; /* so that its id is free for another copy */
+    if (!q->len)
+        return;
+
+    struct provision_deposit *x = m->n_deposits < DEPOSITS_MOST ? malloc(sizeof *x) : NULL;
+    a->state = x ? GUEST_LEASED : GUEST_REFUSED;
+    if (!x)
+        return;
+
+    *x = (struct provision_deposit){m->deposits, *from, q->env, q->job, now, .len = q->len};
+    memcpy(x->record, q->description, q->len);
+    m->deposits = x;
+    m->n_deposits++;
+}
+
+void provision_note_outcome(struct provision *m, const struct provision_job *j)
+{
+    struct provision_deposit *x = *link_to(m, &j->id);
+
+    /* After any other failure, the order's own host may have better luck. */
+    if (x && (!j->err || j->err == VI_ECANCELED))
+        x->outcome = j->err ? GUEST_STOPPED : GUEST_COMMITTED;
+}
+
+static void take_over(struct provision *m, vi_time now, struct provision_deposit *x)
+{
+    x->is_taken = true;
+    if (provision_load(m, now, PROVISION_RECORD_JOB, &x->copy, x->record, x->len))
+        return;
+
+    struct provision_job *j = provision_job_of(m, &x->copy);
+    j->used = j->phase == JOB_WAITING;
+    if (!j->used)
+        return;
+
+    (void)provision_job_write(m, j);
+    provision_turn_tick(m, now, j); /* or a stop that follows would leave its row in the queue */
+}
+
+bool provision_deposits_tick(struct provision *m, vi_time now)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    bool is_any_kept = false;
+
+    for (struct provision_deposit **link = &m->deposits, *x; (x = *link);) {
+        bool is_due = now - x->heard_at >= (x->is_taken ? OUTCOME_KEPT : TAKEN_AFTER);
+
+        /* A host that is there has ended the order, or has chosen another deputy. */
+        if (is_due && (x->is_taken || !h->is_away(h->arg, &x->asker))) {
+            drop(m, link);
+            continue;
+        }
+        if (is_due)
+            take_over(m, now, x);
+        is_any_kept |= !x->is_taken;
+        link = &x->next;
+    }
+    return is_any_kept;
+}
+
+void provision_take_deposits(struct provision *m, vi_time now, const struct vi_id *env)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+
+    for (struct provision_deposit *x = m->deposits; x; x = x->next)
+        if (!x->is_taken && vi_id_equal(&x->env, env) && h->is_away(h->arg, &x->asker))
+            take_over(m, now, x);
+}
