@@ -113,11 +113,35 @@ static double least_use(const struct turn_book *b)
     return least;
 }
 
+/* A job that needs the whole domain can't use what others leave. So while it waits, the jobs with
+ * the same shares pay for the idle CPUs, too, and it gets half of the time. */
+struct surcharge {
+    uint32_t shares;
+    double factor;
+};
+
+static struct surcharge surcharge_of(const struct turn_book *b)
+{
+    uint32_t shares = 0;
+    unsigned busy = 0;
+
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        const struct turn_job *j = b->order[i];
+
+        if (computes(j))
+            busy += j->shape.vcpus;
+        else if (!shares && competes(j) && j->shape.vcpus >= b->cpus)
+            shares = j->terms.shares;
+    }
+    return (struct surcharge){shares, busy && busy < b->cpus ? (double)b->cpus / busy : 1};
+}
+
 void turn_accounts_update(struct turn_book *b, double passed_s)
 {
     fade(b, exp2(-passed_s / HALF_LIFE_S));
     unsigned waiting = count_demand(b);
     double allowed = least_use(b) + AHEAD_S * b->cpus / USUAL_SHARES;
+    const struct surcharge idle = surcharge_of(b);
 
     for (unsigned i = 0; i < b->n_jobs; i++) {
         struct turn_job *j = b->order[i];
@@ -126,8 +150,10 @@ void turn_accounts_update(struct turn_book *b, double passed_s)
             continue;
 
         if (computes(j) && waiting > a->waits) {
-            a->cpu_s += j->shape.vcpus * passed_s;
-            j->charged_cpu_s += j->shape.vcpus * passed_s;
+            double cpu_s = j->shape.vcpus * passed_s * (a->shares == idle.shares ? idle.factor : 1);
+
+            a->cpu_s += cpu_s;
+            j->charged_cpu_s += cpu_s;
         }
         j->account_cpu_s = a->cpu_s;
         if (j->class == TURN_CLASS_USUAL && (a->cpu_s - j->charged_cpu_s) / a->shares > allowed)

@@ -354,6 +354,7 @@ static struct turn_wish wish_of(const struct turn_job *j)
         .most_harm = a->chosen ? a->most_harm : 0,
         .is_taken =
             a->chosen && (a->request.kind == TURN_WISH_MOVE ? a->left_at > 0 : j->wish.is_taken),
+        .head = j->saving.head,
         .is_parked = j->is_parked,
         .run_time_s = j->serial ? j->terms.run_time_s : 0};
 }

@@ -20,6 +20,8 @@
 #define RUNNING_LOSS 0.3
 #define HANDOVER_S   0.5 /* of each node, beside its copy */
 #define HARM_ROUNDED 1e-6
+#define OFFER_HOLDS  (2 * VI_SEC)
+#define ONLY_QUOTE   (-1) /* less than any harm */
 /* In periods. */
 #define CROWDED_FOR 12 /* at least, before a job leaves CPUs that other guests want */
 #define FREE_FOR    12 /* before idle nodes get their memory back, which the next job might need */
@@ -46,7 +48,7 @@ static void prepare_hosts(struct turn_book *b)
     b->top_speed = b->widest = b->cpus = 0;
     memset(b->most_nodes, -1, sizeof b->most_nodes);
     memset(b->most_alone, -1, sizeof b->most_alone);
-    b->n_reserved = b->n_reserved_holds = b->n_stuck = 0;
+    b->n_reserved = b->n_reserved_holds = b->n_stuck = b->n_searches = 0;
     b->has_reserved_hosts = false;
     b->wakes = (struct turn_waking){0};
 
@@ -188,11 +190,13 @@ static bool fits_with_their_memory(void *decision)
     return fit_by_rank(decision, &unused);
 }
 
-/* Returns whether the job lacks only memory, and gets a place in the hosts' `picks` by saving. */
-static bool fit_by_saving(struct decision *d)
+/* Looks for a place that a job which lacks only memory gets by saving, as turn_save_others(). */
+static enum turn_save_result fit_by_saving(struct decision *d, double most_harm,
+                                           struct turn_quote *out)
 {
-    return d->j->why == TURN_WHY_MEMORY && d->j->wish.is_firm &&
-           turn_save_others(d->s, d->now, d->position, fits_with_their_memory, d);
+    if (d->j->why != TURN_WHY_MEMORY)
+        return TURN_SAVING_FAILS;
+    return turn_save_others(d->s, d->now, d->position, fits_with_their_memory, d, most_harm, out);
 }
 
 /* Until the jobs so far make room. 0: not known. */
@@ -230,6 +234,10 @@ static void take_best_place(struct decision *d, double cost, double loss)
     struct turn_job *j = d->j;
     struct turn_quote ideal = turn_ideal(d->b, j), here;
     bool fits = fit(d, &here);
+    bool saves =
+        !fits && !j->shape.running && j->wish.is_firm && fit_by_saving(d, ONLY_QUOTE, &here);
+
+    fits |= saves;
     double copy_s = fits && (j->shape.running || j->shape.copied_kb) ? rearranging_s(d->b, j) : 0;
     bool is_other_place = fits && (copy_s > 0 || !j->shape.running);
     bool is_better = is_other_place && turn_cost(d->b, j, &here, loss * copy_s) < cost;
@@ -237,7 +245,7 @@ static void take_best_place(struct decision *d, double cost, double loss)
     if (is_better)
         cost = turn_cost(d->b, j, &here, loss * copy_s);
     else if (turn_job_starts_nodes(j) && waiting_s(d) > 0) /* their disks may take longer */
-        cost = turn_cost(d->b, j, &ideal, turn_expected_s(waiting_s(d)));
+        cost = turn_cost(d->b, j, &ideal, turn_expected_s(fmax(waiting_s(d), j->until_s)));
 
     bool may_gain_abroad = !j->saving.is_ordered && !(is_better && is_ideal(d, &here)) &&
                            turn_cost(d->b, j, &ideal, turn_away_least_s(d->s, j)) < cost;
@@ -248,7 +256,7 @@ static void take_best_place(struct decision *d, double cost, double loss)
     else if (!turn_away_ask(d->s, d->now, j) || turn_away_choose(d->s, d->now, j, cost))
         return;
 
-    if (is_better || (!fits && !j->shape.running && fit_by_saving(d)))
+    if (is_better && (!saves || fit_by_saving(d, INFINITY, &here)))
         take_picks(d);
 }
 
@@ -433,6 +441,7 @@ static void restore_idle_nodes(struct decision *d)
 static void restore_or_wait(struct decision *d)
 {
     struct turn_job *j = d->j;
+    struct turn_quote unused;
     if (!are_hosts_heard(d)) {
         j->has_turn = false;
         j->why = TURN_WHY_GUESTS;
@@ -444,7 +453,8 @@ static void restore_or_wait(struct decision *d)
     if (has_cpus)
         j->why = turn_why_not_restored(j);
     if (has_cpus && (!j->why || (j->why == TURN_WHY_MEMORY &&
-                                 turn_save_others(d->s, d->now, d->position, fits_in_place, d)))) {
+                                 turn_save_others(d->s, d->now, d->position, fits_in_place, d,
+                                                  INFINITY, &unused)))) {
         claim(d, !had_turn);
         take_memory(d);
         return;
@@ -537,16 +547,25 @@ static bool fit_nodes(struct decision *d, struct turn_quote *out)
     return fits;
 }
 
-/* Keeps the memory of a quote for new nodes from the jobs behind. They would take it before the
- * asker has said yes, and parking doesn't give it back. */
+/* Keeps the memory of a quote for new or stopped nodes from the jobs behind. They would take it
+ * before the asker has said yes, and parking doesn't give it back. An asker of stopped nodes may
+ * prefer to wait, so it has only a moment. */
 static void offer_quote(struct decision *d, const struct turn_quote *q)
 {
+    struct turn_job *j = d->j;
     struct turn_host *h;
 
-    d->j->answer = (struct turn_answer){.is = ANSWER_QUOTE, .quote = *q};
-    if (d->j->wish.request.kind == TURN_WISH_MAKE)
-        EACH_BOOKED_HOST(d->b, h)
-    h->free_kb -= turn_kb_of(d->j, h->picks);
+    j->answer = (struct turn_answer){.is = ANSWER_QUOTE, .quote = *q};
+    if (q->wait_s || j->shape.running || j->wish.request.kind == TURN_WISH_MOVE)
+        return;
+
+    j->offered_at = j->offered_at ? j->offered_at : d->now;
+    if (turn_job_starts_nodes(j) && d->now >= j->offered_at + OFFER_HOLDS)
+        return;
+
+    turn_decide_by(d->b, j->offered_at + OFFER_HOLDS);
+    EACH_BOOKED_HOST(d->b, h)
+    h->free_kb -= turn_kb_of(j, h->picks);
 }
 
 static void place_for_asker(struct decision *d)
@@ -556,12 +575,15 @@ static void place_for_asker(struct decision *d)
     if (!j->is.at_home && exceeds_limits(d->b, j))
         return;
 
-    bool fits = fit_nodes(d, &q);
-    bool may_save = j->wish.most_harm >= TURN_ANY_HARM && j->wish.request.kind != TURN_WISH_MOVE;
-    if (fits ? j->wish.is_firm && q.harm <= j->wish.most_harm + HARM_ROUNDED
-             : may_save && fit_by_saving(d))
+    const double most_harm = j->wish.is_firm ? j->wish.most_harm + HARM_ROUNDED : ONLY_QUOTE;
+    bool fits = fit_nodes(d, &q), may_save = !fits && j->wish.request.kind != TURN_WISH_MOVE;
+    enum turn_save_result saving = may_save ? fit_by_saving(d, most_harm, &q) : TURN_SAVING_FAILS;
+
+    if (!fits)
+        j->offered_at = 0;
+    if (fits ? q.harm <= most_harm : saving == TURN_SAVING_ORDERED)
         take_picks(d);
-    else if (fits)
+    else if (fits || saving == TURN_SAVING_QUOTED)
         offer_quote(d, &q);
     else
         answer(j, ANSWER_WAITS);

@@ -12,6 +12,7 @@
 
 #define CANDIDATES    6
 #define SPARING_STEPS 4
+#define PACKING_LOSS  3   /* a job may park so many times its own vCPUs without wasting them */
 #define MOST_LOSS     0.9 /* of a job's pace, so that each place has a finite cost */
 
 /* What a search offers the job on one host, beside its nodes that run there. */
@@ -388,15 +389,14 @@ const struct turn_job *turn_wasted_by(struct turn_book *b, unsigned position, un
         }
     }
 
-    /* Up to twice its own vCPUs are the usual loss of packing. */
-    uint64_t size = vi_excess(freed, wanted) > 2 * (uint64_t)vcpus ? freed - wanted : vcpus;
+    uint64_t size =
+        vi_excess(freed, wanted) > PACKING_LOSS * (uint64_t)vcpus ? freed - wanted : vcpus;
     bool is_larger = size > j->shape.vcpus;
     return first && is_larger && !turn_outranks_as(j, (unsigned)size, first) ? first : NULL;
 }
 
-/* Prices the hosts' `picks`: their speed, and the jobs that would be parked, from the last one on.
- */
-static struct turn_quote quote_of(struct turn_book *b, unsigned position)
+/* Jobs are parked from the last one on. */
+struct turn_quote turn_quote_picks(struct turn_book *b, unsigned position)
 {
     const struct turn_job *j = b->order[position];
     struct turn_quote q = {0};
@@ -412,7 +412,7 @@ static struct turn_quote quote_of(struct turn_book *b, unsigned position)
 
     for (unsigned i = b->n_jobs; --i > position;) {
         const struct turn_job *other = b->order[i];
-        if (!other->has_turn || !is_in_the_way(other))
+        if (!other->has_turn || !(other->saving.is_chosen || is_in_the_way(other)))
             continue;
 
         /* A job that yields costs the others only what its CPU share takes from their pace. */
@@ -610,7 +610,7 @@ bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
         if (!is_enough(j, tally) || !pack(b, j, offer_so_far))
             continue;
 
-        struct turn_quote q = quote_of(b, position);
+        struct turn_quote q = turn_quote_picks(b, position);
         if (!tried++ || turn_cost(b, j, &q, 0) < turn_cost(b, j, out, 0)) {
             *out = q;
             best_last = last;
@@ -624,7 +624,7 @@ bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out)
         bool has_packed = pack(b, j, offer_by_rank);
 
         VI_ASSERT(has_packed);
-        *out = quote_of(b, position);
+        *out = turn_quote_picks(b, position);
         return true;
     }
 
@@ -681,7 +681,7 @@ bool turn_fit_in_place(struct turn_book *b, unsigned position, bool stay, struct
 
     if (why && (stay || !j->why))
         j->why = why;
-    *out = quote_of(b, position);
+    *out = turn_quote_picks(b, position);
     return !why;
 }
 

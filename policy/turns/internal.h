@@ -145,10 +145,11 @@ enum turn_class {
 
 /* What saving knows of a job. */
 struct turn_saving {
-    bool is_ordered; /* its hosts are to save its nodes, and to keep them saved */
-    bool wants_turn; /* it was active when it was saved, or has been started since */
-    bool has_head;   /* which runs on */
-    bool is_chosen;  /* within a search for memory */
+    bool is_ordered;     /* its hosts are to save its nodes, and to keep them saved */
+    bool wants_turn;     /* it was active when it was saved, or has been started since */
+    bool has_head;       /* which runs on */
+    bool is_chosen;      /* within a search for memory */
+    enum turn_head head; /* as its home sees it */
     enum turn_unsaved obstacle;
     vi_time since;       /* of the last order, to save or to restore */
     vi_time rests_until; /* it isn't saved again before */
@@ -229,6 +230,7 @@ struct turn_job {
     struct vi_id asker; /* that one's domain; zero: this one */
     struct turn_answer answer;
     vi_time wished_at;    /* since when; after the wish, when it has ended */
+    vi_time offered_at;   /* since when a place is free for its quote; 0: none is */
     unsigned ran_at_wish; /* nodes */
     enum turn_why never;  /* why it can't fit this domain, as of `judged_at` */
     vi_time judged_at;
@@ -247,7 +249,8 @@ struct turn_job {
     enum turn_class class;
     double rank;
     bool has_turn, is_parked;
-    bool is_wasted; /* it is parked, and most of its CPUs are idle */
+    bool is_on_trial; /* it may run for a few minutes, whatever its `run-time` is */
+    bool is_wasted;   /* it is parked, and most of its CPUs are idle */
     struct turn_saving saving;
     struct turn_hindrance hindrance;
     enum turn_why why;
@@ -321,6 +324,7 @@ struct turn_book {
     int most_alone[TURN_VCPUS + 1]; /* the same without any job */
     /* Within a decision: the jobs so far that wait, and what they are expected to take. */
     unsigned n_reserved, n_reserved_holds, n_stuck;
+    unsigned n_searches; /* for jobs to save */
     bool has_reserved_hosts;
     struct turn_waking wakes;
     struct turn_hold reserved[TURN_RESERVED * TURN_NODES], hold[TURN_HOLDS];
@@ -464,6 +468,8 @@ bool turn_outranks_as(const struct turn_job *j, unsigned vcpus, const struct tur
 double turn_expected_s(double left_s);
 /* What each second of its delay costs. */
 double turn_urgency(const struct turn_job *j);
+/* Returns the `harm` that costs as much, in the job's quote, as this delay of another job. */
+double turn_harm_of_delay(const struct turn_job *j, const struct turn_job *other, double delay_s);
 /* What it costs everybody if the job runs at that place after a delay. */
 double turn_cost(const struct turn_book *b, const struct turn_job *j, const struct turn_quote *q,
                  double delay_s);
@@ -480,10 +486,16 @@ void turn_saving_update(const struct turns *s, vi_time now, struct turn_job *j);
 bool turn_is_saved(const struct turn_job *j);
 /* Returns whether the job at `position` fits, and then has its place in the hosts' `picks`. */
 typedef bool turn_fits_fn(void *arg);
-/* Has jobs behind `position` saved, if `fits` then holds and that pays. The place is in the hosts'
- * `picks`. False: nothing has changed, but for the job's `hindrance`. */
-bool turn_save_others(struct turns *s, vi_time now, unsigned position, turn_fits_fn *fits,
-                      void *arg);
+/* Finds the cheapest place for which jobs behind `position` must be saved, and has those saved if
+ * its harm is at most `most_harm`. The place is in the hosts' `picks`. */
+enum turn_save_result {
+    TURN_SAVING_FAILS, /* or doesn't pay; the job's `why` and `hindrance` have the cause */
+    TURN_SAVING_QUOTED,
+    TURN_SAVING_ORDERED
+};
+enum turn_save_result turn_save_others(struct turns *s, vi_time now, unsigned position,
+                                       turn_fits_fn *fits, void *arg, double most_harm,
+                                       struct turn_quote *out);
 /* Returns why a host doesn't give the job's saved nodes their memory, or TURN_WHY_NONE. */
 enum turn_why turn_why_not_restored(const struct turn_job *j);
 /* Returns whether the memory that the job is to get is still in use. */
@@ -536,6 +548,8 @@ void turn_pick_own(struct turn_book *b, const struct turn_job *j);
 /* Returns a job that the hosts' `picks` would park or save, although a job of `vcpus` leaves too
  * many of its CPUs idle for that. NULL: there is none. */
 const struct turn_job *turn_wasted_by(struct turn_book *b, unsigned position, unsigned vcpus);
+/* Prices the hosts' `picks`: their speed, and the jobs that would be parked or saved. */
+struct turn_quote turn_quote_picks(struct turn_book *b, unsigned position);
 /* The best place for the job at `position` of the order, in the hosts' `picks`. False: there is
  * none, and the job's `why` has the cause. */
 bool turn_fit(struct turn_book *b, unsigned position, struct turn_quote *out);

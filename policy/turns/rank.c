@@ -21,6 +21,16 @@
 /* A job may be parked beside idle CPUs for as long as it has run, and this part of its length. */
 #define WASTED_PART 0.5
 
+/* Many jobs fail or end within their first minutes, whatever they have asked for. So the first job
+ * that waits gets a trial of TRIAL_S, in which it ranks as a job of TRIAL_RANK_S. */
+#define TRIAL_S      150.0
+#define TRIAL_RANK_S 300.0
+/* It can begin one only for a moment in each such time, so one that lacks a place closes no host.
+ */
+#define TRIAL_EVERY  (15 * VI_MIN)
+#define TRIAL_BEGINS (2 * VI_MIN)
+#define TRIED_MOST   2 /* jobs that are on trial, or are parked after one with their memory */
+
 /* Users ask for more than they need, so only this part of the time that is left pays for a move. */
 #define EXPECTED_PART 0.4
 /* A parked job may find another place, so only this part of its wait counts. */
@@ -41,9 +51,9 @@ bool turn_has_share(const struct turn_job *j)
     return turn_yields(j) && j->terms.promised_part > 0;
 }
 
-static double left_s(double run_time_s, double used_s)
+static double left_s(double run_time_s, double used)
 {
-    return fmax(LEAST_LEFT_S, used_s < run_time_s ? run_time_s - used_s : used_s);
+    return fmax(LEAST_LEFT_S, used < run_time_s ? run_time_s - used : used);
 }
 
 double turn_left_s(const struct turn_job *j)
@@ -88,18 +98,32 @@ static double weight_of(const struct turn_job *j)
     return j->is.at_home ? weight : fmin(weight, 1);
 }
 
-/* The lower one goes first. */
-static double rank_of(const struct turn_job *j)
+static double used_s(const struct turn_job *j)
 {
-    double halvings = waited_s(j) / (HALVED_AFTER * fmin(length_s(j), PATIENCE_S));
-    double rank = j->shape.vcpus * turn_believed_left_s(j) / weight_of(j);
+    return j->is.at_home ? j->used_s : j->seen.used_s;
+}
 
-    return rank * exp2(-fmin(halvings, HALVINGS_MAX)) / (j->has_turn ? STICKY : 1);
+static double urgency_of(double length)
+{
+    return 1 / length + 1 / ABSOLUTE_S;
 }
 
 double turn_urgency(const struct turn_job *j)
 {
-    return 1 / length_s(j) + 1 / ABSOLUTE_S;
+    return urgency_of(length_s(j));
+}
+
+/* Returns the work that is left, divided by what its delay costs: Smith's rule ("Various optimizers
+ * for single-stage production", 1956). The lower one goes first. */
+static double rank_of(const struct turn_job *j)
+{
+    double halvings = waited_s(j) / (HALVED_AFTER * fmin(length_s(j), PATIENCE_S));
+    double rank = turn_believed_left_s(j) / turn_urgency(j);
+
+    if (j->is_on_trial)
+        rank = fmin(rank, TRIAL_RANK_S / urgency_of(TRIAL_RANK_S));
+    rank *= j->shape.vcpus / weight_of(j);
+    return rank * exp2(-fmin(halvings, HALVINGS_MAX)) / (j->has_turn ? STICKY : 1);
 }
 
 double turn_cost(const struct turn_book *b, const struct turn_job *j, const struct turn_quote *q,
@@ -110,7 +134,12 @@ double turn_cost(const struct turn_book *b, const struct turn_job *j, const stru
     double run_s = EXPECTED_PART * turn_left_s(j) / pace *
                    (1 + (q->hosts > 1 ? talk : 0) + HOST_LOSS * q->hosts);
 
-    return (delay_s + run_s) * turn_urgency(j) + HARM_PART * run_s * q->harm;
+    return (delay_s + q->wait_s + run_s) * turn_urgency(j) + HARM_PART * run_s * q->harm;
+}
+
+double turn_harm_of_delay(const struct turn_job *j, const struct turn_job *other, double delay_s)
+{
+    return delay_s * turn_urgency(other) / (HARM_PART * EXPECTED_PART * length_s(j));
 }
 
 double turn_expected_s(double left_s)
@@ -122,13 +151,12 @@ double turn_expected_s(double left_s)
  * places in each decision. */
 static bool is_overdue(const struct turn_job *j, vi_time now)
 {
-    double used_s = j->is.at_home ? j->used_s : j->seen.used_s;
     double slack_s =
         j->class == TURN_CLASS_OVERDUE ? 0 : WASTED_PART * fmin(length_s(j), PATIENCE_S);
     bool tries_head =
         j->saving.is_ordered && j->saving.has_head && now - j->saving.since > TURN_HEAD_WAITS;
 
-    return tries_head || j->wasted_s > used_s + slack_s;
+    return tries_head || j->wasted_s > used_s(j) + slack_s;
 }
 
 enum turn_class turn_class_of(const struct turn_job *j, vi_time now)
@@ -162,10 +190,59 @@ static bool comes_before(const struct turn_job *a, const struct turn_job *b)
     return a->class != b->class ? a->class < b->class : a->rank < b->rank;
 }
 
+/* Returns whether a job of the same environment or owner runs, whose fate tells as much. */
+static bool has_running_kin(const struct turn_book *b, const struct turn_job *j)
+{
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        const struct turn_job *o = b->order[i];
+        bool has_same_owner =
+            !vi_id_is_zero(&j->terms.account) && vi_id_equal(&o->terms.account, &j->terms.account);
+
+        if (o->shape.is_active && !o->is_parked &&
+            (has_same_owner || vi_id_equal(&o->env, &j->env)))
+            return true;
+    }
+    return false;
+}
+
+/* A trial ends by parking or saving, so the job must allow both, as far as that is known. */
+static bool is_due_for_trial(const struct turn_book *b, const struct turn_job *j)
+{
+    const struct turn_host *h;
+
+    EACH_BOOKED_HOST(b, h)
+    if (h->is.takes_nodes && !h->is.parks)
+        return false;
+    return waited_s(j) * VI_SEC >= TRIAL_EVERY && used_s(j) < TRIAL_S &&
+           (b->decided - j->known_since) % TRIAL_EVERY < TRIAL_BEGINS &&
+           j->saving.head != TURN_HEAD_UNKNOWN && !has_running_kin(b, j);
+}
+
+/* Ends the trials that are over, and begins one. The jobs are in the order of the last decision. */
+static void choose_trial(struct turn_book *b)
+{
+    struct turn_job *first = NULL;
+    unsigned tried = 0;
+
+    for (unsigned i = 0; i < b->n_jobs; i++) {
+        struct turn_job *j = b->order[i];
+        bool has_begun = j->shape.is_active || j->is_planned;
+        bool waits = !has_begun && turn_job_is_wished(j) && j->wish.request.kind != TURN_WISH_MOVE;
+
+        j->is_on_trial &= has_begun && used_s(j) < TRIAL_S;
+        tried += j->is_on_trial || (j->is_parked && used_s(j) < 2 * TRIAL_S);
+        if (!first && waits && !j->overlap && !j->hindrance.is_stuck)
+            first = j;
+    }
+    if (first && tried < TRIED_MOST)
+        first->is_on_trial = is_due_for_trial(b, first);
+}
+
 /* Few jobs have changed places since the last decision, so this takes linear time. Equal ones stay
  * in the order in which they have come. */
 void turn_sort_jobs(struct turn_book *b)
 {
+    choose_trial(b);
     for (unsigned i = 0; i < b->n_jobs; i++) {
         struct turn_job *j = b->order[i];
         unsigned at = i;

@@ -16,6 +16,10 @@
 #define RESTORE_MARGIN 4            /* times its expected time */
 #define STALLED        (2 * VI_MIN) /* beside ten times the expected time of a save */
 
+/* The first searches of a decision compare so many choices of jobs to save. */
+#define THOROUGH_SEARCHES 4
+#define TRIES             4
+
 /* ---- a job's state ---- */
 
 bool turn_is_saved(const struct turn_job *j)
@@ -74,6 +78,16 @@ static enum turn_unsaved obstacle_of_hosts(const struct turn_book *b, struct tur
             is_head_reported |= x->is.is_head_here;
             obstacle = x->is.obstacle == TURN_UNSAVED_HEAD ? TURN_UNSAVED_HEAD : obstacle;
         }
+
+    /* A visitor's home has said with its last wish what it sees of the head. */
+    if (j->is.at_home && (obstacle || (j->shape.running && j->abroad.nodes)))
+        j->saving.head = TURN_HEAD_UNKNOWN;
+    else if (j->is.at_home)
+        j->saving.head = is_head_reported ? TURN_HEAD_PREPARED : TURN_HEAD_NONE;
+    else if (turn_job_is_wished(j) && !j->wish.is_taken)
+        j->saving.head = j->wish.head;
+    is_head_reported |= j->saving.head == TURN_HEAD_PREPARED;
+
     EACH_SPOT (j, x) {
         has_head |= x->is.has_head || is_head_reported;
         if (x->is.running && !x->host->is.knows_saving)
@@ -85,7 +99,7 @@ static enum turn_unsaved obstacle_of_hosts(const struct turn_book *b, struct tur
     }
     j->saving.has_head = has_head;
 
-    if (!j->is.at_home || j->abroad.nodes)
+    if (j->is.at_home ? j->abroad.nodes > 0 : j->saving.head == TURN_HEAD_UNKNOWN)
         return TURN_UNSAVED_ABROAD;
     if (j->has_lost_host)
         return TURN_UNSAVED_SILENT;
@@ -166,6 +180,9 @@ bool turn_lacks_freed_memory(const struct turn_job *j)
 
 /* ---- choosing the jobs to save ---- */
 
+/* What a choice of jobs is worth, from the worst to the best. */
+enum verdict { IMPOSSIBLE, TOO_SLOW, WASTEFUL, PAYS };
+
 struct search {
     struct turn_book *b;
     unsigned position;
@@ -183,6 +200,8 @@ static enum turn_unsaved obstacle_for(const struct search *q, vi_time now, const
 
     if (j->saving.obstacle)
         return j->saving.obstacle;
+    if (!j->is.at_home && !j->shape.is_active) /* it is about to return home */
+        return TURN_UNSAVED_ABROAD;
     if (q->may_miss_heads && !j->saving.has_head)
         return TURN_UNSAVED_RELEASE;
     if (j->shape.is_active && j->saving.has_head &&
@@ -279,8 +298,9 @@ static bool choose_fewest(const struct search *q)
     return true;
 }
 
-/* Returns the seconds that saving and restoring the chosen jobs take on the slowest host. */
-static double chosen_swap_s(const struct search *q)
+/* Returns the seconds that the chosen jobs take to be saved, and perhaps restored, on the slowest
+ * host. */
+static double chosen_s(const struct search *q, bool with_restore)
 {
     const struct turn_spot *x;
     struct turn_host *h;
@@ -291,12 +311,76 @@ static double chosen_swap_s(const struct search *q)
     for (unsigned i = 0; i < q->n; i++)
         if (q->candidate[i]->saving.is_chosen)
             EACH_SPOT (q->candidate[i], x) {
-                uint64_t sum = (uint64_t)x->host->lacking + x->is.save_s + x->is.restore_s;
+                uint64_t sum = (uint64_t)x->host->lacking + x->is.save_s +
+                               (with_restore ? x->is.restore_s : 0);
 
                 x->host->lacking = (int)vi_lesser(sum, INT32_MAX);
                 most = x->host->lacking > most ? x->host->lacking : most;
             }
     return most;
+}
+
+static struct turn_quote quote_of_chosen(const struct search *q)
+{
+    const struct turn_job *j = q->b->order[q->position];
+    struct turn_quote quote = turn_quote_picks(q->b, q->position);
+
+    quote.wait_s = (uint32_t)chosen_s(q, false);
+    for (struct turn_job *const *other = q->candidate; other < q->candidate + q->n; other++)
+        if ((*other)->saving.is_chosen && (*other)->shape.is_active)
+            quote.harm += turn_harm_of_delay(j, *other, swap_s(*other));
+    quote.harm = fmin(quote.harm, TURN_ANY_HARM);
+    return quote;
+}
+
+/* Gives up the chosen candidate that takes longest to save, and all that take as long. */
+static void drop_slowest(struct search *q)
+{
+    uint32_t slowest_s = 0;
+    unsigned kept = 0;
+
+    for (unsigned i = 0; i < q->n; i++)
+        if (q->candidate[i]->saving.is_chosen)
+            slowest_s = (uint32_t)vi_greater(slowest_s, q->candidate[i]->shape.save_s);
+    choose_first(q, 0);
+    for (unsigned i = 0; i < q->n; i++)
+        if (q->candidate[i]->shape.save_s < slowest_s)
+            q->candidate[kept++] = q->candidate[i];
+    q->n = kept;
+}
+
+/* Chooses the jobs whose saving costs least, among those for which it pays. The last jobs may be
+ * the largest, so each further try does without the slowest one. */
+static enum verdict choose_cheapest(struct search *q, vi_time now, struct turn_quote *out)
+{
+    const struct turn_job *j = q->b->order[q->position];
+    const double wait_s = turn_expected_s(turn_forecast_s(q->b, q->position, false));
+    enum verdict verdict = IMPOSSIBLE;
+    unsigned best = 0, most_tries = q->b->n_searches++ < THOROUGH_SEARCHES ? TRIES : 1;
+
+    list_candidates(q, now, false);
+    for (unsigned tries = 0; tries < most_tries && choose_fewest(q); tries++) {
+        const struct turn_quote quote = quote_of_chosen(q);
+        enum verdict its = wait_s <= chosen_s(q, true)                         ? TOO_SLOW
+                           : turn_wasted_by(q->b, q->position, j->shape.vcpus) ? WASTEFUL
+                                                                               : PAYS;
+
+        if (its > verdict ||
+            (its == PAYS && turn_cost(q->b, j, &quote, 0) < turn_cost(q->b, j, out, 0))) {
+            verdict = its;
+            best = tries;
+            *out = quote;
+        }
+        if (most_tries == 1)
+            return verdict;
+        drop_slowest(q);
+    }
+
+    choose_first(q, 0);
+    list_candidates(q, now, false);
+    while (verdict != IMPOSSIBLE && choose_fewest(q) && best-- > 0)
+        drop_slowest(q);
+    return verdict;
 }
 
 /* Names a chosen job that has an obstacle, or else any chosen one with this reason. */
@@ -336,34 +420,32 @@ static void order_saves(const struct search *q, vi_time now)
     }
 }
 
-bool turn_save_others(struct turns *s, vi_time now, unsigned position, turn_fits_fn *fits,
-                      void *arg)
+enum turn_save_result turn_save_others(struct turns *s, vi_time now, unsigned position,
+                                       turn_fits_fn *fits, void *arg, double most_harm,
+                                       struct turn_quote *out)
 {
     struct search q = {s->book, position, fits, arg, .may_miss_heads = may_miss_heads(s, now)};
     struct turn_job *j = q.b->order[position];
     const struct turn_hindrance hindrance = j->hindrance;
-    if (q.b->n_reserved >= TURN_RESERVED)
-        return false;
+    bool is_for_quote = turn_job_is_wished(j) && !j->wish.is_firm;
+    bool is_too_late = (is_for_quote ? q.b->n_searches : q.b->n_reserved) >= TURN_RESERVED;
+    if (is_too_late || j->is_on_trial) /* a trial isn't worth saving for */
+        return TURN_SAVING_FAILS;
 
-    double wait_s = turn_forecast_s(q.b, position, false);
-    list_candidates(&q, now, false);
-    bool is_possible = choose_fewest(&q);
-    bool pays = is_possible && turn_expected_s(wait_s) > chosen_swap_s(&q);
-    const struct turn_job *wasted = pays ? turn_wasted_by(q.b, position, j->shape.vcpus) : NULL;
-    if (pays && !wasted) {
+    enum verdict verdict = choose_cheapest(&q, now, out);
+    if (verdict == PAYS && out->harm <= most_harm) {
         order_saves(&q, now);
-        return true;
+        return TURN_SAVING_ORDERED;
     }
 
-    if (!is_possible) {
-        choose_first(&q, 0);
+    if (verdict == IMPOSSIBLE) {
         list_candidates(&q, now, true);
-        is_possible = choose_fewest(&q);
+        verdict = choose_fewest(&q) ? TOO_SLOW : IMPOSSIBLE;
     }
     j->hindrance = hindrance;
-    if (is_possible && !wasted)
+    if (verdict == TOO_SLOW)
         blame(&q, now, TURN_UNSAVED_SLOW);
     choose_first(&q, 0);
-    j->why = wasted ? TURN_WHY_WASTE : TURN_WHY_MEMORY;
-    return false;
+    j->why = verdict == WASTEFUL ? TURN_WHY_WASTE : TURN_WHY_MEMORY;
+    return verdict == PAYS ? TURN_SAVING_QUOTED : TURN_SAVING_FAILS;
 }

@@ -140,10 +140,12 @@ static const struct codec turn_msg_codec = CODEC(turn_msg, TURN_MESSAGE_MAX, F_T
         F_WHEN(turn_msg, kind, IS(TURN_MSG_WISH),
             F_CLAMPED(turn_msg, wish.run_time_s, TURN_RUN_TIME_MAX),
             F_STRUCT(turn_msg, wish.request.needs, place_request_codec),
-            F_ANY(turn_msg, wish.request.numbers)),
+            F_ANY(turn_msg, wish.request.numbers),
+            F_UINT(turn_msg, wish.head, INT8_MAX)),
         F_WHEN(turn_msg, kind, IS(TURN_MSG_ANSWER),
             F_ANY(turn_msg, exact_why),
-            F_UINT(turn_msg, answer.reason, INT8_MAX)),
+            F_UINT(turn_msg, answer.reason, INT8_MAX),
+            F_CLAMPED(turn_msg, answer.quote.wait_s, SECONDS_MOST)),
         F_WHEN(turn_msg, kind, IS(TURN_MSG_ROW),
             F_ANY(turn_msg, exact_why),
             F_ANY(turn_msg, exact_state),
@@ -217,6 +219,8 @@ static void take_exact_values(struct turn_msg *m)
 
     if (m->answer.reason >= PLACE_REASONS)
         m->answer.reason = PLACE_REFUSED;
+    if (m->wish.head > TURN_HEAD_PREPARED)
+        m->wish.head = TURN_HEAD_UNKNOWN;
     if (m->report.obstacle >= TURN_UNSAVED_REASONS)
         m->report.obstacle = TURN_UNSAVED_BUSY;
 }

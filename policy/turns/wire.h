@@ -78,14 +78,19 @@ struct turn_quote {
     uint32_t speed;      /* of its slowest host */
     double sharing_loss; /* the part of its pace that shared cores take */
     unsigned hosts;
-    double harm; /* the sum of turn_urgency() of the jobs that would be parked */
+    double harm;     /* the sum of turn_urgency() of the jobs that would be parked */
+    uint32_t wait_s; /* until other jobs are saved, whose memory it gets */
 };
+
+/* What a job's home knows of its head, which the lender can't see. The numbers are sent. */
+enum turn_head { TURN_HEAD_UNKNOWN, TURN_HEAD_NONE, TURN_HEAD_PREPARED };
 
 struct turn_wish {
     struct turn_request request;
     /* Without this it only asks for a quote. With it, it takes a place of at most `most_harm`. */
     bool is_firm;
     double most_harm;
+    enum turn_head head;
     bool is_taken;       /* the asker has heard of its place, so it wants no other */
     bool is_parked;      /* MOVE: the nodes that have arrived must wait for the others */
     uint32_t run_time_s; /* as the asker knows it; 0: not told */

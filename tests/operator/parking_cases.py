@@ -6,6 +6,7 @@ from command import Command
 from scripts import SMALL, case, create_with_xl, must
 from stage import call, clock, wait_for
 from turns import nodes_on
+from world import knows_all
 
 CPUS = 8
 
@@ -143,6 +144,37 @@ def a_saved_job_outlives_a_restart_and_is_restored_with_its_turn(world):
     wait_for("the long job runs again", lambda: names_on(host) == ["long-1"], 400, 5)
     assert nodes_on(host)[0].is_busy, "it has booted instead"
     wait_for("the queue says so", lambda: queue_of(world)["long"]["state"] == "running")
+
+
+@case
+def a_visitor_is_saved_for_the_lenders_job_and_goes_on(world):
+    """The hosts at home are too small for the job. A lender's host has the memory for one node."""
+    clerk, lender = world.home[0], world.away[0]
+    nodes = f"--guests {len(world.away)} --kernel vmlinuz --memory 5000 --vcpus 2"
+    for host in world.away:
+        Path(host.dir, "sim", "host.conf").write_text("cpus=4 memory=8192 dom0=256\nstream=0\n")
+        reboot(world, host)
+    equip(world, 1, 1, 1)
+    wait_for("the lender's hosts are back", lambda: all(knows_all(host, world.away) for host in world.away), 120)
+    for host in clerk, lender:
+        must(world, host, "mode --domain auto")
+    must(world, clerk, f"env create long {nodes} --run-time 10h --allow away")
+    for host in world.away:
+        host.sim(f"load {names_on(host)[0]} cpu=200")
+    clock.sleep(20)
+
+    must(world, lender, f"env create short {nodes} --run-time 3h")
+    for host in world.away:
+        (name,) = names_on(host)
+        host.sim(f"load {name} cpu=200")
+    clock.sleep(600)
+    assert queue_of(world)["long"]["state"] == "saved"
+
+    must(world, lender, "env stop short")
+    wait_for("the visitor runs again", lambda: queue_of(world)["long"]["state"] == "running", 400, 5)
+    for host in world.away:
+        (node,) = nodes_on(host)
+        assert node.name.startswith("long") and node.is_busy, "it has booted instead"
 
 
 @case

@@ -62,8 +62,9 @@ static void move_back(vi_time *t, vi_time by)
 
 static void age_job(struct turn_job *j, vi_time by)
 {
-    vi_time *times[] = {&j->known_since, &j->wished_at, &j->stays_until,  &j->looks_at,
-                        &j->moved_at,    &j->listed_at, &j->saving.since, &j->saving.rests_until};
+    vi_time *times[] = {&j->known_since,  &j->wished_at,          &j->stays_until,
+                        &j->looks_at,     &j->moved_at,           &j->listed_at,
+                        &j->saving.since, &j->saving.rests_until, &j->offered_at};
 
     for (size_t i = 0; i < sizeof times / sizeof *times; i++)
         move_back(times[i], by);

@@ -294,6 +294,77 @@ static void test_only_jobs_that_delay_nobody_pass_the_first_one_that_waits(void 
     RUN_UNTIL(runs(wide), 4 * PERIOD);
 }
 
+/* ---- the choice, and other domains ---- */
+
+static void test_a_small_job_is_saved_rather_than_a_slow_one_behind_it(void **state)
+{
+    (void)state;
+    open_world(2, 0);
+    struct job *small = begin((struct job){.gib = LARGE, .run_time_s = 8 * HOUR, .save_s = SAVE_S});
+    struct job *last = begin((struct job){.gib = LARGE, .run_time_s = 9 * HOUR, .save_s = 200});
+
+    run_for(VI_MIN);
+    order_quick();
+    RUN_UNTIL(runs(quick), SWAP);
+    assert_true(is_saved(small) && !last->saves);
+}
+
+/* The lender is host 0. An ordinary guest fills the other domain's only host. */
+static void open_lender(void)
+{
+    open_world(1, 1);
+    w.has_equal_turns = true;
+    add_node(define((struct job){.asker = 1}), 1);
+    run_for(VI_MIN);
+}
+
+static void test_a_visitor_is_saved_only_if_its_head_at_home_is_prepared(void **state)
+{
+    (void)state;
+    for (unsigned is_prepared = 0; is_prepared < 2; is_prepared++) {
+        open_lender();
+        slow = define((struct job){.gib = LARGE,
+                                   .run_time_s = 9 * HOUR,
+                                   .asker = 1,
+                                   .anywhere = true,
+                                   .is_pinned = true,
+                                   .save_s = SAVE_S,
+                                   .has_prepared_head = is_prepared});
+        add_node(slow, 1)->is_head = true;
+        run_for(3 * PERIOD);
+        slow->nodes++; /* the order leaves out the one that exists */
+        ask_for_turn(slow, TURN_WISH_MAKE);
+        slow->nodes--;
+        RUN_UNTIL(runs(slow), 4 * PERIOD);
+        run_for(2 * VI_MIN);
+
+        order_quick();
+        run_for(SWAP);
+        assert_int_equal(runs(quick), is_prepared);
+        assert_int_equal(is_saved(slow), is_prepared);
+        if (is_prepared)
+            RUN_UNTIL(quick->stage == IS_OVER && runs(slow), 11 * VI_MIN + SWAP);
+        else
+            assert_int_equal(row_at(0, quick).unsaved, TURN_UNSAVED_ABROAD);
+    }
+}
+
+static void test_the_lenders_job_is_saved_for_a_visitor_only_with_equal_turns(void **state)
+{
+    (void)state;
+    for (unsigned is_equal = 0; is_equal < 2; is_equal++) {
+        open_lender();
+        w.has_equal_turns = is_equal;
+        slow = begin((struct job){.gib = LARGE, .run_time_s = 9 * HOUR, .save_s = SAVE_S});
+        run_for(2 * VI_MIN);
+        quick = order(
+            (struct job){.gib = LARGE, .run_time_s = 10 * MINUTE, .asker = 1, .anywhere = true});
+        run_for(SWAP);
+        assert_int_equal(runs(quick), is_equal);
+        assert_int_equal(slow->saves, is_equal);
+    }
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -315,6 +386,9 @@ int main(void)
         WORLD_TEST(test_a_connection_to_one_saved_idle_node_asks_for_the_turn_of_all),
         WORLD_TEST(test_a_job_behind_idle_nodes_is_stuck_and_closes_no_host),
         WORLD_TEST(test_only_jobs_that_delay_nobody_pass_the_first_one_that_waits),
+        WORLD_TEST(test_a_small_job_is_saved_rather_than_a_slow_one_behind_it),
+        WORLD_TEST(test_a_visitor_is_saved_only_if_its_head_at_home_is_prepared),
+        WORLD_TEST(test_the_lenders_job_is_saved_for_a_visitor_only_with_equal_turns),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,6 +42,15 @@ static unsigned percent_of_first(struct stream a, struct stream b)
     return (unsigned)lround(100 * cpu_s_of('a') / (cpu_s_of('a') + cpu_s_of('b')));
 }
 
+/* Its jobs take from five minutes to ten hours, and together want at least all CPUs. */
+static struct stream any_stream(struct vi_rng *rng)
+{
+    unsigned vcpus = CPUS >> vi_rng_below(rng, 3);
+
+    return (struct stream){{.vcpus = vcpus, .run_time_s = 5U * MINUTE << vi_rng_below(rng, 8)},
+                           .at_once = CPUS / vcpus + 1};
+}
+
 static void test_owners_get_their_shares_whatever_their_jobs_are(void **state)
 {
     const struct stream wide = {{.run_time_s = 12 * HOUR}, .at_once = 1};
@@ -51,20 +60,77 @@ static void test_owners_get_their_shares_whatever_their_jobs_are(void **state)
     (void)state;
     assert_in_range(percent_of_first(wide, brief), 70, 80);
     assert_in_range(percent_of_first(brief, small), 70, 80);
+
+    struct vi_rng rng;
+    vi_rng_seed(&rng, setting("SEED", 1));
+    for (unsigned i = 0; i < 2; i++) {
+        const struct stream first = any_stream(&rng), second = any_stream(&rng);
+
+        assert_in_range(percent_of_first(first, second), 70, 80);
+    }
 }
 
-static void test_a_trickle_of_small_jobs_parks_a_wide_one_for_half_its_life_at_most(void **state)
+static double wide_job_takes_s(struct stream trickle)
 {
-    struct stream trickle = {{.vcpus = 1, .run_time_s = 2 * MINUTE}, .at_once = 1};
-
-    (void)state;
     open_world(1, 0);
-    struct job *wide = begin((struct job){.run_time_s = HOUR});
+    struct job *wide = begin((struct job){.run_time_s = HOUR, .owner = 'a'});
 
     for (vi_time end = w.now + 4 * VI_HOUR; w.now < end && wide->stage != IS_OVER; run_for(VI_SEC))
         replenish(&trickle);
     assert_int_equal(wide->stage, IS_OVER);
-    assert_in_range(turnaround_s(wide), 1.2 * HOUR, 2.2 * HOUR);
+    return turnaround_s(wide);
+}
+
+static void test_a_trickle_of_small_jobs_parks_a_wide_one_for_half_its_life_at_most(void **state)
+{
+    static const struct stream trickles[] = {
+        {{.vcpus = 1, .run_time_s = 2 * MINUTE}, .at_once = 1},
+        {{.vcpus = 1, .run_time_s = 5 * MINUTE, .owner = 'b'}, .at_once = 1},
+        {{.vcpus = 2, .run_time_s = 5 * MINUTE, .owner = 'b'}, .at_once = 3},
+        {{.vcpus = 2, .run_time_s = 10 * MINUTE, .owner = 'b'}, .at_once = 6}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof trickles / sizeof *trickles; i++)
+        assert_in_range(wide_job_takes_s(trickles[i]), 1.2 * HOUR, 2.2 * HOUR);
+}
+
+/* ---- trials ---- */
+
+static void test_waiting_jobs_get_one_trial_each_and_two_at_most_stay_parked(void **state)
+{
+    (void)state;
+    open_world(1, 0);
+    struct job *first = begin((struct job){.run_time_s = 4 * HOUR});
+    struct job *failing = order((struct job){.run_time_s = 20 * HOUR, .need_s = 20});
+    struct job *waiting[3];
+
+    for (unsigned i = 0; i < 3; i++)
+        waiting[i] = order((struct job){.run_time_s = (30 + i) * HOUR});
+    run_for(14 * VI_MIN);
+    assert_int_equal(first->parkings, 0);
+    RUN_UNTIL(failing->stage == IS_OVER, 3 * VI_MIN);
+
+    run_for(VI_HOUR);
+    assert_true(runs(first) && waiting[2]->stage == WAITS);
+    for (unsigned i = 0; i < 2; i++)
+        assert_in_range(waiting[i]->done_s, 2 * MINUTE, 3 * MINUTE);
+}
+
+static void test_no_trial_while_the_owner_computes_or_a_host_parks_nothing(void **state)
+{
+    (void)state;
+    for (unsigned observes = 0; observes < 2; observes++) {
+        open_world(2, 0);
+        set_observing(&w.host[1], observes);
+        const char owner = observes ? 0 : 'a';
+
+        begin((struct job){.run_time_s = 4 * HOUR, .owner = owner});
+        begin((struct job){.run_time_s = 4 * HOUR, .owner = owner});
+        struct job *j = order((struct job){.run_time_s = 20 * HOUR, .owner = owner});
+
+        run_for(20 * VI_MIN);
+        assert_int_equal(j->stage, WAITS);
+    }
 }
 
 /* ---- the filter ---- */
@@ -211,6 +277,8 @@ int main(void)
         WORLD_TEST(test_unequal_nodes_count_with_their_own_sizes),
         WORLD_TEST(test_a_job_leaves_only_a_load_that_lasts_and_then_cools_down),
         WORLD_TEST(test_small_guests_migrate_for_a_job_unless_they_are_pinned),
+        WORLD_TEST(test_waiting_jobs_get_one_trial_each_and_two_at_most_stay_parked),
+        WORLD_TEST(test_no_trial_while_the_owner_computes_or_a_host_parks_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
