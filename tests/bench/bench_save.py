@@ -13,6 +13,7 @@ from report import ROOT, Report
 sys.path.insert(0, os.path.join(ROOT, "tests", "xen"))
 import node_images  # noqa: E402
 from adapt_images import MELT  # noqa: E402
+from facts import wait_for  # noqa: E402
 from save_lab import Host, Lab  # noqa: E402
 
 MIB = int(os.environ.get("MEMORY", 1024))
@@ -93,7 +94,8 @@ def boot_node(host):
     host.begin()
     node_images.add_to(host, image)
     host.violin(f"env create job --guests 1 --cloud {image} --type pvh --memory {MIB} --network 10.9.0.0/24")
-    host.sh(f"violin env stop job --timeout 1s; xl destroy {NODE}; violin env stop job")  # GRUB ignores the request
+    host.sh(f"violin env stop job --timeout 1s; xl destroy {NODE}")  # GRUB ignores the request
+    wait_for("it is stopped", lambda: host.violin("env stop job"))
 
     seconds, _ = measured(host, f"violin env start job && says {NODE} DOMU-UP")
     host.await_line(NODE, "stty -echo; ip addr add 10.9.0.11/24 dev eth0; ip link set eth0 up; cloud-init", "SEEDED")
