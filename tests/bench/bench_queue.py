@@ -39,7 +39,7 @@ def submit(host: Host, name: str, guests: int, vcpus: int, hours: int) -> None:
     """Returns once the host has accepted the command. It refuses one while it is busy with eight others."""
     params = {"name": name, "kernel": "vmlinuz", "guests": guests, "vcpus": vcpus, "memory_mib": 64,
               "run_time_s": 3600 * hours}
-    wait_for(f"{name} is accepted", lambda: call(host.socket, "env.make", params), 600, 0.01)
+    wait_for(f"{name} is accepted", lambda: call(host.socket, "env.make", params), 600, 0.05)
 
 
 def compute(lab: Lab, name: str, guests: int, vcpus: int) -> None:
