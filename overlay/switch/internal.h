@@ -4,6 +4,7 @@
 
 #include "overlay/switch/switch.h"
 #include "overlay/switch/wire.h"
+#include "peer/base/index/id_index.h"
 #include "peer/base/queue.h"
 
 #define EFFECTS 512
@@ -142,6 +143,7 @@ struct vswitch {
     vi_time now, next;
     vi_time soon, claimed_at; /* sightings.c: when something must be told before the next tick */
     struct senv *envs[SWITCH_ENVS];
+    struct id_index env_places;
     struct { /* transfers that are still repeated, so that a lost datagram does no harm */
         struct vi_id env;
         unsigned times;

@@ -131,10 +131,9 @@ uint64_t switch_conflicts(const struct vswitch *s)
 
 int switch_env_index(const struct vswitch *s, const struct vi_id *id)
 {
-    for (unsigned i = 0; i < SWITCH_ENVS; i++)
-        if (s->envs[i] && vi_id_equal(&s->envs[i]->id, id))
-            return (int)i;
-    return -1;
+    const unsigned place = id_index_find(&s->env_places, id);
+
+    return place == ID_INDEX_NONE ? -1 : (int)place;
 }
 
 struct senv *switch_env(const struct vswitch *s, const struct vi_id *id)
@@ -152,6 +151,7 @@ static void set_env(struct vswitch *s, const struct switch_event *ev)
         if (at >= 0) {
             free_env(s->envs[at]);
             s->envs[at] = NULL;
+            id_index_drop(&s->env_places, (unsigned)at);
             s->changed = true;
         }
         return;
@@ -178,6 +178,7 @@ static void set_env(struct vswitch *s, const struct switch_event *ev)
         if (!s->envs[i])
             return;
         s->envs[i]->id = ev->env;
+        id_index_put(&s->env_places, i, &ev->env);
         s->envs[i]->strict = ev->strict;
         s->envs[i]->attached = ev->attached;
         s->envs[i]->takeovers = ev->takeovers;

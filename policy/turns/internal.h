@@ -362,6 +362,7 @@ struct turns {
     struct turn_share *share;
     struct turn_asking *asking;
     vi_time ask_at;
+    bool has_new_verdicts;
     vi_time vacates_at; /* no ordinary guest is sent away before */
     unsigned vacated;   /* counts those */
 

@@ -177,6 +177,9 @@ vi_time turns_deadline(const struct turns *s);
 void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *job,
                    struct turn_verdict *out);
 
+/* Returns whether an answer to this host's wishes has changed since the last call. */
+bool turns_take_new_verdicts(struct turns *s);
+
 /* Of a job's nodes on this host. */
 struct turn_here {
     bool has_turn; /* it runs or is parked, so the representative decides where it goes */

@@ -79,9 +79,11 @@ static bool says_it_fits(const struct turn_answer *a)
 void turn_wish_answered(struct turns *s, vi_time now, const struct turn_msg *m)
 {
     struct turn_asking *a = asking_of(s, turn_job_id(&m->env, m->serial));
-    if (!a || turn_line_hear(&a->line, now, &s->rep, m) == TURN_OUTDATED)
+    enum turn_news news = a ? turn_line_hear(&a->line, now, &s->rep, m) : TURN_OUTDATED;
+    if (news == TURN_OUTDATED)
         return;
 
+    s->has_new_verdicts |= news == TURN_NEWS;
     bool is_open = a->wish.request.kind != TURN_WISH_NONE && !a->wish.is_taken;
     if (is_open && m->answer.attempt == a->wish.request.attempt) {
         a->answer = m->answer;
@@ -108,6 +110,14 @@ void turn_wishes_say(struct turns *s, vi_time now)
         else
             say(s, now, a);
     }
+}
+
+bool turns_take_new_verdicts(struct turns *s)
+{
+    const bool has_new = s->has_new_verdicts;
+
+    s->has_new_verdicts = false;
+    return has_new;
 }
 
 void turns_verdict(const struct turns *s, vi_time now, const struct vi_id *job,

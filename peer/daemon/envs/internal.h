@@ -2,6 +2,7 @@
 #ifndef PEER_ENVS_INTERNAL_H
 #define PEER_ENVS_INTERNAL_H
 
+#include "peer/base/index/id_index.h"
 #include "peer/daemon/envs/envs.h"
 
 struct unmanaged_guest {
@@ -22,8 +23,9 @@ _Static_assert(1 + ENV_NODE_WORDS + 3 < ENV_LIST_PARTS, "the last part is never 
 
 struct envs {
     const struct envs_hooks *hooks;
-    struct env *env[ENV_MAX]; /* NULL: this place has never been used */
-    unsigned places;          /* no later place of `env` was ever used */
+    struct env *env[ENV_MAX];       /* NULL: this place has never been used */
+    unsigned places;                /* no later place of `env` was ever used */
+    struct id_index by_id, by_name; /* of the used places; the second by a hash of name and home */
     /* The lists of environments in which this host takes part, as others were told last. */
     struct {
         bool told;

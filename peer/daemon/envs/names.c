@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "overlay/overlay.h"
+#include "peer/base/assert.h"
 #include "peer/base/bytes.h"
 #include "peer/base/fail.h"
 #include "peer/common/keeper/settings.h"
@@ -102,10 +103,13 @@ void envs_note_home(const struct daemon *d, struct hv_description *guest)
 
 const struct env *envs_same_name(const struct daemon *d, const struct env *e)
 {
-    for (const struct env *o = envs_first(d); o; o = envs_next(d, o))
-        if (o != e && !o->removed && !strcmp(o->def.name, e->def.name) &&
-            !strcmp(o->def.home, e->def.home))
-            return o;
+    const struct id_index *index = &d->envs->by_name;
+
+    VI_ASSERT(e->used);
+    for (unsigned place = id_index_find(index, &index->id[e->place]); place != ID_INDEX_NONE;
+         place = id_index_next(index, place))
+        if (place != e->place && !d->envs->env[place]->removed)
+            return d->envs->env[place];
     return NULL;
 }
 

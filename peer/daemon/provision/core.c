@@ -216,9 +216,13 @@ static vi_time next_tick(const struct provision *m, vi_time now)
 {
     vi_time due = has_guests(m) ? now + PROVISION_BUSY_EVERY : VI_NEVER;
 
-    for (const struct provision_job *j = m->jobs; j; j = j->next)
-        if (j->used && (j->phase != JOB_OVER || j->written) && now + provision_rest(j, now) < due)
-            due = now + provision_rest(j, now);
+    for (const struct provision_job *j = m->jobs; j; j = j->next) {
+        if (!j->used || (j->phase == JOB_OVER && !j->written))
+            continue;
+
+        vi_time at = provision_waits_calmly(j, now) ? j->turn.again : now + provision_rest(j, now);
+        due = at < due ? at : due;
+    }
     return due;
 }
 

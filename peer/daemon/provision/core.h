@@ -417,6 +417,8 @@ void provision_loaded(struct provision *m, vi_time now);
 void provision_tick(struct provision *m, vi_time now);
 /* The hypervisor has given a new list, for which a guest's next step may wait. */
 void provision_list_came(struct provision *m, vi_time now);
+/* The queue has a new answer to one of the wishes. */
+void provision_verdicts_changed(struct provision *m, vi_time now);
 vi_time provision_deadline(const struct provision *m);
 /* Returns the oldest effect that wasn't taken yet, or NULL. The pointer is valid until the next
  * call. At most 256 effects wait; beyond that a question counts as unanswered and an operation as

@@ -287,6 +287,8 @@ struct provision_away {
 
 /* A MAKE's or START's dealings with the queue. */
 struct provision_turn {
+    vi_time ticked_at;
+    bool has_no_room;                /* its wait is over, but the host is busy with other orders */
     struct turn_request request;     /* of kind NONE while it has no wish */
     char nodes_in[PROVISION_DOMAIN]; /* where the nodes must be; "": this domain, or any */
     struct provision_verdict verdict;
@@ -591,6 +593,8 @@ bool provision_jobs_sweep(struct provision *m, vi_time now);
 /* place/core_turn.c */
 /* For a job that knows its nodes. True: it doesn't go on now, because it waits or has failed. */
 bool provision_awaits_turn(struct provision *m, vi_time now, struct provision_job *j);
+/* Returns whether the order has nothing to do until the queue's answer changes. */
+bool provision_waits_calmly(const struct provision_job *j, vi_time now);
 void provision_turn_tick(struct provision *m, vi_time now, struct provision_job *j);
 void provision_turn_end(struct provision *m, struct provision_job *j);
 /* Completes a waiting job that was read from its record. */

@@ -18,6 +18,7 @@
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/queue/queue.h"
 #include "peer/daemon/envs/tenants.h"
 
 /* An environment's definition is removed once no host takes part in it any more. A host may still
@@ -532,6 +533,8 @@ void provision_turn(struct daemon *d, vi_time now)
     const struct provision_effect *fx;
     if (!host_recovered(d))
         return;
+    if (queue_take_new_verdicts(d))
+        provision_verdicts_changed(d->provision->core, now);
     if (provision_deadline(d->provision->core) <= now) {
         provision_tick(d->provision->core, now);
         provision_guests_changed(d);

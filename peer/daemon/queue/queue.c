@@ -243,6 +243,11 @@ void queue_verdict(struct daemon *d, const struct vi_id *job, struct turn_verdic
     turns_verdict(d->queue->core, daemon_now(), job, out);
 }
 
+bool queue_take_new_verdicts(struct daemon *d)
+{
+    return turns_take_new_verdicts(d->queue->core);
+}
+
 int queue_planned(const struct daemon *d, const struct vi_id *env, struct vi_id out[TURN_NODES])
 {
     return turns_planned(d->queue->core, env, out);

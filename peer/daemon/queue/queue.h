@@ -26,6 +26,7 @@ int queue_message(struct daemon *d, const struct vi_id *from, const uint8_t *dat
 /* These are as in policy/turns/turns.h. */
 void queue_wish(struct daemon *d, const struct vi_id *env, const struct turn_request *r);
 void queue_verdict(struct daemon *d, const struct vi_id *job, struct turn_verdict *out);
+bool queue_take_new_verdicts(struct daemon *d);
 int queue_planned(const struct daemon *d, const struct vi_id *env, struct vi_id out[TURN_NODES]);
 struct turn_here queue_here(const struct daemon *d, const struct vi_id *job);
 struct turn_waking queue_waking(const struct daemon *d);

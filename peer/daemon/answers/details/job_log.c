@@ -14,7 +14,9 @@
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/queue/queue.h"
 
-#define QUEUE_EVERY (2 * VI_SEC) /* its list may be long */
+/* The queue is read at this interval, and once more as seldom for each QUEUE_ROWS that it lists. */
+#define QUEUE_EVERY (2 * VI_SEC)
+#define QUEUE_ROWS  100
 /* A power cut loses at most so much of a change, and of a span that goes on. */
 #define STORE_CHANGE_AFTER (10 * VI_SEC)
 #define STORE_GROWTH_AFTER (5 * VI_MIN)
@@ -180,7 +182,7 @@ static void take_sample(struct daemon *d, struct job_log *log, vi_time now)
     struct found_guest g;
 
     if (now >= log->queue_at) {
-        log->queue_at = now + QUEUE_EVERY;
+        log->queue_at = now + QUEUE_EVERY * (1 + log->of_queue.n / QUEUE_ROWS);
         sample_queue(d, &log->of_queue);
     }
 

@@ -16,6 +16,7 @@
 #include "peer/base/text.h"
 
 #define WISH_EVERY     (200 * VI_MSEC)
+#define CALM_EVERY     (2 * VI_SEC) /* well within the queue's lease */
 #define DESCRIBE_EVERY (5 * VI_SEC) /* since rules and hosts may change */
 #define COUNT_EVERY    (2 * VI_SEC)
 #define NEVER_MOST     (30 * VI_SEC) /* later, the hosts that it would fit may only be away */
@@ -182,7 +183,9 @@ static void stop_waiting(struct provision *m, vi_time now, struct provision_job 
                          enum turn_why cue)
 {
     j->why[0] = '\0';
-    if (provision_jobs_at_work(m, true) >= PROVISION_JOBS) {
+    j->turn.has_no_room = provision_jobs_at_work(m, true) >= PROVISION_JOBS;
+    if (j->turn.has_no_room) {
+        j->turn.again = now + WISH_EVERY;
         provision_say(j->why, "this host is making or starting other jobs' nodes");
         return;
     }
@@ -234,13 +237,33 @@ static void await_release(struct provision *m, vi_time now, struct provision_job
         stop_waiting(m, now, j, false, TURN_WHY_NONE);
 }
 
+bool provision_waits_calmly(const struct provision_job *j, vi_time now)
+{
+    return j->phase == JOB_WAITING && j->turn.request.kind != TURN_WISH_NONE &&
+           j->turn.verdict.is.is == TURN_MUST_WAIT &&
+           j->turn.verdict.is.why > TURN_WHY_UNANSWERED && !j->turn.has_no_room &&
+           now - j->since > ANSWER_DUE;
+}
+
+void provision_verdicts_changed(struct provision *m, vi_time now)
+{
+    for (struct provision_job *j = m->jobs; j; j = j->next)
+        if (j->used && provision_waits_calmly(j, now) && j->turn.again > now + WISH_EVERY) {
+            j->turn.again = j->turn.ticked_at + WISH_EVERY;
+            m->due = j->turn.again < m->due ? j->turn.again : m->due;
+        }
+}
+
 void provision_turn_tick(struct provision *m, vi_time now, struct provision_job *j)
 {
     bool wishes = j->turn.request.kind != TURN_WISH_NONE;
     if (now < j->turn.again)
         return;
 
-    j->turn.again = now + WISH_EVERY;
+    /* All orders that only wait are due together, so that the daemon wakes once for them. */
+    j->turn.again =
+        provision_waits_calmly(j, now) ? now - now % CALM_EVERY + CALM_EVERY : now + WISH_EVERY;
+    j->turn.ticked_at = now;
     if (j->phase == JOB_WAITING)
         provision_deposit(m, now, j);
     if (j->deputy.may_have_gone_on)

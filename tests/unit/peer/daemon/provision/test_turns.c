@@ -155,7 +155,7 @@ static void waits_on(unsigned host, vi_time how_long)
 {
     assert_false(run_until_over(how_long));
     assert_string_equal(last_job_of(host)->phase, "waiting");
-    assert_in_range(w.now - queue.wished_at, 0, VI_SEC);
+    assert_in_range(w.now - queue.wished_at, 0, 2 * VI_SEC);
     assert_int_equal(domains(false), 0);
     assert_null(provision_broken(w.host[host].core));
     nothing_promised();
@@ -187,6 +187,19 @@ static void make_and_stop(unsigned host)
     others_have_the_cpus();
 }
 
+static void test_a_new_verdict_is_heeded_at_once(void **state)
+{
+    (void)state;
+    begin(GUESTS, true);
+    for (vi_time phase = 0; phase < 2 * VI_SEC; phase += 500 * VI_MSEC) {
+        waits_on(0, VI_MIN + phase);
+        queue.verdict.is.until_s++;
+        provision_verdicts_changed(w.host[0].core, w.now);
+        run_for(300 * VI_MSEC);
+        assert_int_equal(last_job_of(0)->until_s, queue.verdict.is.until_s);
+    }
+}
+
 static void test_it_waits_and_is_made_at_its_place(void **state)
 {
     (void)state;
@@ -201,7 +214,7 @@ static void test_it_waits_and_is_made_at_its_place(void **state)
     turn_comes_on(2);
     while (domains(true) == 0) {
         turn();
-        assert_in_range(w.now - queue.wished_at, 0, VI_SEC);
+        assert_in_range(w.now - queue.wished_at, 0, 2 * VI_SEC);
     }
     ends(NULL);
     assert_int_equal(domains(true), GUESTS + 1);
@@ -508,6 +521,7 @@ static void test_hundreds_are_queued_and_one_more_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        IN_A_WORLD(test_a_new_verdict_is_heeded_at_once),
         IN_A_WORLD(test_it_waits_and_is_made_at_its_place),
         IN_A_WORLD(test_others_take_the_nodes_that_a_host_refuses),
         IN_A_WORLD(test_a_place_is_given_back_if_its_host_refuses),
