@@ -10,23 +10,42 @@
 
 #include "peer/base/err.h"
 
-#define FIRST_AFTER   (2 * VI_SEC) /* most orders have their turn before */
-#define RENEW_EVERY   (10 * VI_SEC)
-#define TAKEN_AFTER   (60 * VI_SEC)
-#define OUTCOME_KEPT  (30 * 24 * VI_HOUR)
-#define DEPOSITS_MOST (4 * PROVISION_WAITING)
+#define FIRST_AFTER     (2 * VI_SEC) /* most orders have their turn before */
+#define RENEW_EVERY     (10 * VI_SEC)
+#define RENEW_SPACING   VI_SEC        /* between a host's renewals at one deputy, on average */
+#define RENEWALS_MISSED 6             /* then a deposit lapses */
+#define TAKEN_AFTER     (60 * VI_SEC) /* the last renewal */
+#define AWAY_LEAST      (30 * VI_SEC)
+#define OUTCOME_KEPT    (30 * 24 * VI_HOUR)
+#define DEPOSITS_MOST   (4 * PROVISION_WAITING)
 
 struct provision_deposit {
     struct provision_deposit *next;
     struct vi_id asker, env, copy; /* `copy` is the id that the order has here */
-    vi_time heard_at;
+    vi_time heard_at, lapses_at;
+    vi_time present_at; /* when its asker was last known to be there */
     bool is_taken;
     enum provision_state outcome; /* of the copy, as its asker is told; else GUEST_NONE */
     size_t len;
     uint8_t record[PROVISION_DESCRIPTION];
 };
 
+/* Returns how often each deposit is renewed, if a host has so many at one deputy. */
+static vi_time interval_for(unsigned deposits)
+{
+    return deposits * RENEW_SPACING > RENEW_EVERY ? deposits * RENEW_SPACING : RENEW_EVERY;
+}
+
 /* ---- at the order's host ---- */
+
+static unsigned count_kept_by(const struct provision *m, const struct vi_id *deputy)
+{
+    unsigned n = 0;
+
+    for (const struct provision_job *j = m->jobs; j; j = j->next)
+        n += j->used && vi_id_equal(&j->deputy.host, deputy);
+    return n;
+}
 
 /* The guests that the copy makes get other UUIDs, so no host takes one order for the other. */
 static struct vi_id id_of_copy(const struct provision_job *j)
@@ -68,7 +87,7 @@ void provision_deposit(struct provision *m, vi_time now, struct provision_job *j
     if (!h->is_away || d->token || now < d->again || now - j->turn.since < FIRST_AFTER)
         return;
 
-    d->again = now + RENEW_EVERY;
+    d->again = now + interval_for(vi_id_is_zero(&d->host) ? 0 : count_kept_by(m, &d->host));
     d->asked = d->host;
     if (vi_id_is_zero(&d->host) && !(h->knows_serials(h->arg, &j->env) && choose_deputy(m, j)))
         return;
@@ -132,6 +151,15 @@ static struct provision_deposit **link_to(struct provision *m, const struct vi_i
     return link;
 }
 
+static unsigned count_deposits_of(const struct provision *m, const struct vi_id *asker)
+{
+    unsigned n = 0;
+
+    for (const struct provision_deposit *x = m->deposits; x; x = x->next)
+        n += vi_id_equal(&x->asker, asker);
+    return n;
+}
+
 static void drop(struct provision *m, struct provision_deposit **link)
 {
     struct provision_deposit *x = *link;
@@ -177,6 +205,7 @@ void provision_deposit_asked(struct provision *m, vi_time now, const struct vi_i
     memcpy(x->record, q->description, q->len);
     m->deposits = x;
     m->n_deposits++;
+    x->lapses_at = now + RENEWALS_MISSED * interval_for(count_deposits_of(m, from));
 }
 
 void provision_note_outcome(struct provision *m, const struct provision_job *j)
@@ -209,14 +238,17 @@ bool provision_deposits_tick(struct provision *m, vi_time now)
     bool is_any_kept = false;
 
     for (struct provision_deposit **link = &m->deposits, *x; (x = *link);) {
-        bool is_due = now - x->heard_at >= (x->is_taken ? OUTCOME_KEPT : TAKEN_AFTER);
+        const bool is_away = h->is_away(h->arg, &x->asker);
 
         /* A host that is there has ended the order, or has chosen another deputy. */
-        if (is_due && (x->is_taken || !h->is_away(h->arg, &x->asker))) {
+        if (x->is_taken ? now - x->heard_at >= OUTCOME_KEPT : !is_away && now >= x->lapses_at) {
             drop(m, link);
             continue;
         }
-        if (is_due)
+        if (!is_away)
+            x->present_at = now;
+        else if (!x->is_taken && now - x->heard_at >= TAKEN_AFTER &&
+                 now - x->present_at >= AWAY_LEAST)
             take_over(m, now, x);
         is_any_kept |= !x->is_taken;
         link = &x->next;
