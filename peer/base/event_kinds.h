@@ -52,7 +52,9 @@
       "It was created or removed, or a command for its guests has ended. The history keeps " \
       "failures and rollbacks.") \
     X(TURN, "turn", "an environment", \
-      "The word `change` is `parked` or `resumed`, for a job's nodes on this host. Word: `for`.") \
+      "The word `change` is `parked` or `resumed`, for a job's nodes on this host. Word: `for`. " \
+      "At the representative, it is `ended`. Words: `node_list`, `hosts`. Numbers: `waited_s`, " \
+      "`parked_s`, `used_s`.") \
     X(AUDIT, "audit", "what a command names", \
       "A change, a console or a refusal. Words: `user`, `address`, `origin`, `method`, " \
       "`environment`, `target`, `result`.") \
