@@ -19,15 +19,6 @@
  * environment back. */
 #define REMOVAL_COUNTS (UINT64_C(1) << 62)
 
-_Static_assert(ENV_MAX <= ID_INDEX_PLACES, "each environment has a place in the indexes");
-
-struct env *envs_by_id(const struct daemon *d, const struct vi_id *id)
-{
-    const unsigned place = id_index_find(&d->envs->by_id, id);
-
-    return place == ID_INDEX_NONE ? NULL : d->envs->env[place];
-}
-
 struct env *envs_by_bridge(const struct daemon *d, const char *bridge)
 {
     uint8_t id[ENV_BRIDGE_BYTES];
@@ -155,17 +146,6 @@ void envs_turn(struct daemon *d, vi_time now)
 
 /* ---- definitions ---- */
 
-static void define(struct daemon *d, struct env *e, const struct env_definition *def)
-{
-    struct vi_id name_key;
-
-    vi_id_hash(&name_key, "violin environment's name", def->name, strlen(def->name), def->home,
-               strlen(def->home));
-    e->def = *def;
-    id_index_put(&d->envs->by_id, e->place, &def->id);
-    id_index_put(&d->envs->by_name, e->place, &name_key);
-}
-
 static void forget_env(struct daemon *d, struct env *e)
 {
     daemon_tell(d, EVENT_OF_ENV, e->def.name, "environment %s is removed", e->def.name);
@@ -178,8 +158,7 @@ static void forget_env(struct daemon *d, struct env *e)
     envs_annex_forget(d, ENV_RECORD_MIGRATION, e);
     if (e->open)
         (void)agent_env_close(host_agent(d), &e->def.id, true, on_env_closed, d);
-    id_index_drop(&d->envs->by_id, e->place);
-    id_index_drop(&d->envs->by_name, e->place);
+    envs_undefine(d, e);
     memset(e, 0, offsetof(struct env, participants)); /* which is large, and counts for nothing */
 }
 
@@ -236,7 +215,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
     }
     if (e) {
         say_settings(d, &e->def, def);
-        define(d, e, def);
+        envs_define(d, e, def);
         e->removed = false;
         envs_bridge_load(d, e);
         d->envs->hooks->changed(d, e);
@@ -262,7 +241,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         e->used = true;
         e->known_since = daemon_now();
         e->place = i;
-        define(d, e, def);
+        envs_define(d, e, def);
         envs_bridge_load(d, e);
         envs_grant_load(d, e);
         envs_template_load(d, e);

@@ -139,6 +139,10 @@ const struct env *envs_to_remove(struct daemon *d, const char *name);
 /* Warns of environments that share a name, and of removed ones that still have guests here. */
 void envs_warn(struct daemon *d);
 
+/* index.c. The first gives an environment that has its place a definition, or another one. */
+void envs_define(struct daemon *d, struct env *e, const struct env_definition *def);
+void envs_undefine(struct daemon *d, const struct env *e);
+
 /* A further tag in a host's list: it takes part in e, but has no guest that Violin made. */
 void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* And this one says that the host takes part only because it has the environment's LAN. */

@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include "overlay/overlay.h"
-#include "peer/base/assert.h"
 #include "peer/base/bytes.h"
 #include "peer/base/fail.h"
 #include "peer/common/keeper/settings.h"
@@ -99,18 +98,6 @@ void envs_note_home(const struct daemon *d, struct hv_description *guest)
 
     _Static_assert(sizeof guest->home >= ENV_DOMAIN_MAX, "a domain's name fits");
     strcpy(guest->home, home ? home : "");
-}
-
-const struct env *envs_same_name(const struct daemon *d, const struct env *e)
-{
-    const struct id_index *index = &d->envs->by_name;
-
-    VI_ASSERT(e->used);
-    for (unsigned place = id_index_find(index, &index->id[e->place]); place != ID_INDEX_NONE;
-         place = id_index_next(index, place))
-        if (place != e->place && !d->envs->env[place]->removed)
-            return d->envs->env[place];
-    return NULL;
 }
 
 const struct env *envs_to_remove(struct daemon *d, const char *name)
