@@ -117,6 +117,8 @@ def a_grant_gives_and_limits_run_times():
     assert "longer" in refused(first.order(*"env grant job --run-time 3h --max-run-time 2h".split(), check=False))
     first.order(*"env grant job --run-time 30m --max-run-time 2h".split())
     assert "at most 2:00:00" in refused(owner("start 1 --run-time 3h", check=False))
+    uuid = first.json("guest", "show", "job-1")["uuid"]
+    assert "by its number" in refused(owner(f"start {uuid}", check=False))
     owner("start 1")
     owner("start 2 --run-time 2h")
 

@@ -283,9 +283,12 @@ static void on_counted(struct roster *r)
 static void start_within_limit(struct owner_request *q)
 {
     const struct env *e = envs_by_id(q->d, &q->is.env);
-    bool is_head = grant_node_number(e->def.name, q->name) == 0;
+    const int number = grant_node_number(e->def.name, q->name);
+    const bool is_head = number == 0, takes_turns = e->grant.run_time_s || e->grant.max_run_time_s;
 
-    if (e->grant.max_running_vcpus && !is_head)
+    if (number > 0 && takes_turns)
+        rpc_error(q->call, VI_EAUTH, "start this node by its number, so that it takes its turn");
+    else if (e->grant.max_running_vcpus && !is_head)
         owner_ask_all(q, on_counted);
     else
         begin(q, NULL);
