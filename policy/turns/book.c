@@ -412,6 +412,19 @@ static bool may_concern(const struct turns *s, const struct vi_id *domain, const
                                         (!h->allows || h->allows(h->arg, &m->env, domain)));
 }
 
+/* Nor can it fill the book with the jobs of one that does. */
+static bool has_room_for_visitor(const struct turn_book *b, const struct turn_msg *m)
+{
+    const struct vi_id job = turn_job_id(&m->env, m->serial);
+    unsigned siblings = 0;
+    if (!m->serial || turn_job_find(b, &job))
+        return true;
+
+    for (unsigned i = 0; i < b->n_jobs; i++)
+        siblings += vi_id_equal(&b->order[i]->env, &m->env);
+    return b->n_jobs < TURN_JOBS / 2 && siblings < 2 * TURN_NODES;
+}
+
 void turn_book_message(struct turns *s, vi_time now, const struct vi_id *from,
                        const struct vi_id *domain, const struct turn_msg *m)
 {
@@ -423,7 +436,8 @@ void turn_book_message(struct turns *s, vi_time now, const struct vi_id *from,
     }
 
     struct turn_book *b = s->book;
-    struct turn_job *j = job_of(s, now, &m->env, m->serial);
+    struct turn_job *j =
+        !domain || has_room_for_visitor(b, m) ? job_of(s, now, &m->env, m->serial) : NULL;
     enum turn_news news = TURN_OUTDATED;
     if (!j)
         return;
