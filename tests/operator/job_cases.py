@@ -268,6 +268,41 @@ def a_waiting_start_outlives_its_host(world):
 
 
 @case
+def a_host_that_was_cut_off_repeats_no_start(world):
+    """Its deputy has carried the start out, and the nodes have powered themselves off since."""
+    clerk = prepare(world)
+    must(world, clerk, "env start e 1-4 --run-time 9h")
+    must(world, clerk, "env stop e")
+    must(world, clerk, f"env create other --guests 2 --vcpus 8 {SMALL} --run-time 30m")
+    Command(clerk, "env start e 1-4 --timeout 5").end()
+    clerk.link(False)
+    clock.sleep(120)
+    must(world, world.home[0], "env stop other")
+    await_states(world, {"e[1-4]": "running"})
+    for name in nodes(world):
+        host_of(world, name).sim(f"shutdown {name}")
+    await_states(world, {})
+
+    clerk.link(True)
+    clock.sleep(120)
+    assert not nodes(world) and not rows(world)
+
+
+@case
+def a_start_that_is_repeated_while_its_host_is_away_has_its_turn(world):
+    clerk = prepare(world, nodes=4)
+    must(world, clerk, "env priority e --run-time 9h")
+    must(world, clerk, f"env create other --guests 2 --vcpus 8 {SMALL} --run-time 30m")
+    Command(clerk, "env start e --timeout 5").end()
+    lose_power(world, clerk)
+    for host in world.home[:2]:  # one of them is the deputy
+        Command(host, "env start e --timeout 15").end()
+    clock.sleep(90)
+    must(world, world.home[0], "env stop other")
+    await_states(world, {"e": "running"})
+
+
+@case
 def a_host_that_is_back_takes_its_waiting_start_back(world):
     clerk = lose_the_host_of_a_waiting_start(world)
     clock.sleep(90)

@@ -317,6 +317,8 @@ struct provision_turn {
 struct provision_deputy {
     struct vi_id host, asked; /* the one that has its record, and the last that was asked */
     bool may_have_gone_on;    /* so the job doesn't, until it knows */
+    struct vi_id former;      /* one that fell silent while it had the record */
+    bool former_was_away;
     unsigned failures;
     uint64_t token;
     vi_time again;
@@ -529,6 +531,9 @@ bool provision_outlives_grant(struct provision *m, struct provision_job *j);
  * NULL: there is no such node. */
 const struct vi_id *provision_host_of_others(const struct provision *m,
                                              const struct provision_job *j);
+/* The orders of a host share its lock, so they must not count at the same time. Returns whether
+ * another one of the environment has the lock, or asks for it. */
+bool provision_is_lock_in_use(const struct provision *m, const struct provision_job *j);
 /* Starts on several hosts would each find the same vCPUs free. So if a grant limits these, a START
  * has the lock from its survey until its nodes run. False: it waits for that. */
 bool provision_may_count(struct provision *m, vi_time now, struct provision_job *j);

@@ -526,6 +526,9 @@ static bool renews(const struct provision_job *j)
 static void tick(struct provision *m, vi_time now, struct provision_job *j)
 {
     unsigned asking = 0;
+    if (j->phase == JOB_PLACING && !j->lock.n && provision_terms_of(m, j).most_vcpus &&
+        provision_is_lock_in_use(m, j))
+        return;
     if ((j->phase == JOB_PLACING || j->phase == JOB_MAKING) && !provision_lock(m, now, j))
         return;
     if (j->phase == JOB_PLACING && !j->counted &&

@@ -79,11 +79,27 @@ static bool choose_deputy(const struct provision *m, struct provision_job *j)
     return !vi_id_equal(&j->deputy.asked, &m->cfg.self);
 }
 
+/* It may have been this host that was cut off, and then its former deputy has gone on. */
+static void return_to_former(const struct provision *m, vi_time now, struct provision_deputy *d)
+{
+    if (vi_id_is_zero(&d->former) || d->token)
+        return;
+
+    const bool is_away = m->cfg.hooks.is_away(m->cfg.hooks.arg, &d->former);
+    if (d->former_was_away && !is_away)
+        *d = (struct provision_deputy){d->former, .may_have_gone_on = true, .failures = d->failures,
+                                       .again = now};
+    else
+        d->former_was_away = is_away;
+}
+
 void provision_deposit(struct provision *m, vi_time now, struct provision_job *j)
 {
     const struct provision_hooks *h = &m->cfg.hooks;
     struct provision_deputy *d = &j->deputy;
     uint8_t record[PROVISION_DESCRIPTION];
+
+    return_to_former(m, now, d);
     if (!h->is_away || d->token || now < d->again || now - j->turn.since < FIRST_AFTER)
         return;
 
@@ -108,6 +124,8 @@ void provision_deposit_end(struct provision *m, struct provision_job *j)
 
     if (!vi_id_is_zero(host))
         (void)provision_ask(m, host, ++m->next_token, &q);
+    if (!vi_id_is_zero(&j->deputy.former) && !vi_id_equal(&j->deputy.former, host))
+        (void)provision_ask(m, &j->deputy.former, ++m->next_token, &q);
     j->deputy = (struct provision_deputy){0};
 }
 
@@ -127,6 +145,7 @@ void provision_deposit_answered(struct provision *m, vi_time now, struct provisi
     if (d->may_have_gone_on) {
         d->again = now + PROVISION_SOON;
     } else if (has_failed) {
+        d->former = err && vi_id_is_zero(&d->former) ? d->host : d->former;
         d->host = (struct vi_id){0};
         d->failures++;
     } else if (a->state == GUEST_COMMITTED) {

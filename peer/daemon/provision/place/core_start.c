@@ -97,8 +97,7 @@ static bool is_behind_stop(const struct provision *m, const struct provision_job
     return false;
 }
 
-/* The jobs of a host share its lock, so they must not count at the same time. */
-static bool is_lock_in_use(const struct provision *m, const struct provision_job *j)
+bool provision_is_lock_in_use(const struct provision *m, const struct provision_job *j)
 {
     for (const struct provision_job *o = m->jobs; o; o = o->next)
         if (is_rival(j, o) && o->lock.n)
@@ -111,7 +110,7 @@ bool provision_may_count(struct provision *m, vi_time now, struct provision_job 
     bool has_lock = j->lock.held;
     bool needs_lock = j->phase == JOB_LOOKING && provision_terms_of(m, j).most_vcpus;
 
-    if (needs_lock && !j->lock.n && is_lock_in_use(m, j))
+    if (needs_lock && !j->lock.n && provision_is_lock_in_use(m, j))
         return false;
     if ((has_lock || needs_lock) && !provision_lock(m, now, j))
         return false;
@@ -326,6 +325,21 @@ static bool follow_cue(struct provision *m, vi_time now, struct provision_job *j
     return j->turn.joins;
 }
 
+/* No domain can give a turn to nodes in two, and the start would take them from their jobs. */
+static int check_one_domain(struct provision *m, struct provision_job *j)
+{
+    char domain[PROVISION_DOMAIN];
+    const bool adds_to_running = j->start.vcpus && j->start.all_vcpus > j->start.vcpus;
+
+    if (!j->turn.job.serial || !adds_to_running ||
+        provision_start_request(m, j, domain).kind != TURN_WISH_NONE)
+        return 0;
+
+    provision_undo_run_time(m, j);
+    return vi_fail(VI_EREFUSED, j->why, sizeof j->why,
+                   "these nodes of %s are in two domains, and some run: stop those first", j->name);
+}
+
 bool provision_may_start(struct provision *m, vi_time now, struct provision_job *j)
 {
     if (j->start.was_stopped) {
@@ -340,7 +354,8 @@ bool provision_may_start(struct provision *m, vi_time now, struct provision_job 
         return true;
 
     count_nodes(j);
-    if (err || (err = check_grant(m, j)) || (err = provision_choose_job(m, j))) {
+    if (err || (err = check_grant(m, j)) || (err = provision_choose_job(m, j)) ||
+        (err = check_one_domain(m, j))) {
         provision_job_over(m, j, err, j->why);
         return false;
     }

@@ -237,6 +237,21 @@ static void await_release(struct provision *m, vi_time now, struct provision_job
         stop_waiting(m, now, j, false, TURN_WHY_NONE);
 }
 
+/* A job has one wish. An order can meet another one's after a deputy has taken either over. */
+static bool is_behind_same_wish(const struct provision *m, const struct provision_job *j)
+{
+    bool is_earlier = true;
+
+    for (const struct provision_job *o = m->jobs; o; o = o->next) {
+        is_earlier &= o != j;
+        if (is_earlier && o->used && o->phase != JOB_OVER &&
+            o->turn.request.kind != TURN_WISH_NONE && vi_id_equal(&o->env, &j->env) &&
+            o->turn.job.serial == j->turn.job.serial)
+            return true;
+    }
+    return false;
+}
+
 bool provision_waits_calmly(const struct provision_job *j, vi_time now)
 {
     return j->phase == JOB_WAITING && j->turn.request.kind != TURN_WISH_NONE &&
@@ -266,7 +281,8 @@ void provision_turn_tick(struct provision *m, vi_time now, struct provision_job 
     j->turn.ticked_at = now;
     if (j->phase == JOB_WAITING)
         provision_deposit(m, now, j);
-    if (j->deputy.may_have_gone_on)
+    if (j->deputy.may_have_gone_on ||
+        (wishes && j->phase == JOB_WAITING && is_behind_same_wish(m, j)))
         return;
 
     if (wishes)
