@@ -89,7 +89,7 @@ def grant(settings: dict[str, str], *more: str) -> None:
 
 
 def create(settings: dict[str, str], text: str, scratch: pathlib.Path) -> None:
-    """Only the head gets the private key, since nodes may run in other domains."""
+    """Makes the head, which gets the private key of a new grant."""
     name, key, head, node = settings["name"], scratch / "key", scratch / "head", scratch / "node"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", f"{name}-head", "-f", key], check=True)
     head.write_text(user_data("head", name, head_files(settings, key)))

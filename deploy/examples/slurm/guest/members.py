@@ -1,4 +1,5 @@
 """Gives the nodes the head's accounts, and lets each member log in to them."""
+import contextlib
 import grp
 import os
 import pathlib
@@ -25,8 +26,10 @@ def replace(path: pathlib.Path, text: str) -> bool:
 
 def run_as(user: pwd.struct_passwd, script: str, *words: str, text: str = "") -> None:
     """Runs a script with the user's rights, since the files in a home can't be trusted."""
-    subprocess.run(["timeout", "-s", "KILL", "10", "sh", "-c", script, *words], input=text, text=True, cwd="/",
-                   user=user.pw_uid, group=user.pw_gid, extra_groups=os.getgrouplist(user.pw_name, user.pw_gid))
+    with contextlib.suppress(subprocess.TimeoutExpired):  # the user may stop `timeout` itself
+        subprocess.run(["timeout", "-s", "KILL", "10", "sh", "-c", script, *words], input=text, text=True, cwd="/",
+                       user=user.pw_uid, group=user.pw_gid, extra_groups=os.getgrouplist(user.pw_name, user.pw_gid),
+                       timeout=15)
 
 
 def have_changed() -> bool:

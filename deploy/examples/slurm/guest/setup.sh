@@ -37,7 +37,7 @@ serve_files() {
     network=$(ip -4 route show dev eth0 scope link | cut -d ' ' -f 1)
     cat >>/etc/exports <<END
 /home $network(rw,no_subtree_check)
-/srv/cluster $network(ro,no_subtree_check,no_root_squash)
+/srv/cluster $network(ro,subtree_check,no_root_squash)
 END
     # A saved node couldn't return an NFS delegation, and others would wait for that file.
     echo 'fs.leases-enable = 0' | write /etc/sysctl.d/cluster.conf
