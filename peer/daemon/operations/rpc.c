@@ -8,11 +8,12 @@
 #include "peer/base/fields.h"
 #include "peer/daemon/core/rpc_fields.h"
 
-#define WAIT_S         30
-#define RETRY_S        20
-#define OWNED_MAX      8   /* of one kind and owner: waiting starts hinder no stop */
-#define OWNED_JOBS_MAX 128 /* the same for starts and stops: a batch system has one for each job   \
-                            */
+#define WAIT_S    30
+#define RETRY_S   20
+#define OWNED_MAX 8 /* of one kind and owner: waiting starts hinder no stop */
+#define OWNED_JOBS_MAX                                                                             \
+    128 /* the same for starts and stops: a batch system has one for each job                      \
+         */
 #define READERS_MAX (OPERATIONS_MAX / 2) /* the rest is left to root */
 #define SLOW_ANSWER (20 * VI_SEC)
 
@@ -228,7 +229,9 @@ void operations_start_owned(struct daemon *d, const struct owned_operation *o, r
         n += vi_id_equal(&r->env, &o->env) && r->op.kind == operation_kind_of(o->method);
 
     bool is_of_job = !strcmp(o->method, "env.start") || !strcmp(o->method, "env.stop");
-    if (n >= (is_of_job ? OWNED_JOBS_MAX : OWNED_MAX) || !(r = operations_add(d, READERS_MAX))) {
+    /* Starts may wait for days, and must leave places for the stops that end their wait. */
+    unsigned most = !strcmp(o->method, "env.start") ? READERS_MAX - OWNED_JOBS_MAX : READERS_MAX;
+    if (n >= (is_of_job ? OWNED_JOBS_MAX : OWNED_MAX) || !(r = operations_add(d, most))) {
         rpc_error(call, VI_EAGAIN, "too many operations are under way");
         return;
     }

@@ -306,8 +306,12 @@ static void judge_exposure(struct granting *g, const struct env *e, const struct
 
     unsigned of_nodes = (provision_template(e, &spec) ? provision_exposure_of(&spec) : 0) |
                         envs_exposure_of_lan(g->d, e);
-    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
         of_nodes |= h->domain[0] ? 0 : h->exposure;
+        if (is_new && e->def.bridge[0] && !h->domain[0] && h->reply == ROSTER_SILENT)
+            objections_refuse(&g->found, "%s doesn't answer, and may have an address on this LAN",
+                              ROSTER_HOST_NAME(r, h));
+    }
     if (is_new && envs_refuse_exposure(of_nodes, "a new node", why, sizeof why))
         objections_refuse(&g->found, "%s", why);
 }
