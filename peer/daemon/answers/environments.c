@@ -354,12 +354,12 @@ static const struct roster_host *silent_destination(const struct roster *r)
     return NULL;
 }
 
-static unsigned count_nodes(const struct roster *r, const struct env *e)
+static unsigned count_nodes(const struct roster *r)
 {
     unsigned n = 0;
 
     for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
-        n += grant_node_number(e->def.name, row->is.name) >= 0;
+        n += row->is.node > 0;
     return n;
 }
 
@@ -369,7 +369,7 @@ static void give_up_bridge(const struct roster *r, const struct removal *order, 
 {
     char kept[VI_SENTENCE / 2] = "", why[300];
     const struct roster_host *silent = NULL;
-    const unsigned nodes = count_nodes(r, e);
+    const unsigned nodes = count_nodes(r);
     /* Then nobody is left to miss the LAN, even on a host that lacks it. */
     const bool removes_all = nodes && nodes == r->n_rows && e->lan.near && !e->protection.on;
 
