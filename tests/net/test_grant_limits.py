@@ -4,7 +4,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import main, needs, part, test
-from lab import Lab, run, wait_for
+from lab import Lab, call, run, wait_for
 from site_owners import NODE, SETTINGS, as_owner, places
 from sshd import make_key
 
@@ -117,7 +117,7 @@ def a_grant_gives_and_limits_run_times():
     assert "longer" in refused(first.order(*"env grant job --run-time 3h --max-run-time 2h".split(), check=False))
     first.order(*"env grant job --run-time 30m --max-run-time 2h".split())
     assert "at most 2:00:00" in refused(owner("start 1 --run-time 3h", check=False))
-    uuid = first.json("guest", "show", "job-1")["uuid"]
+    uuid = call(first.socket, "guest.show", {"guest": "job-1"})["uuid"]
     assert "by its number" in refused(owner(f"start {uuid}", check=False))
     owner("start 1")
     owner("start 2 --run-time 2h")
