@@ -108,7 +108,8 @@ def jobs_must_take_turns():
         jobs = [Job(name, away if name == "own" else home, max(1, len(place.split())), 4)
                 for name, place in places.items()]
         for job in jobs:
-            job.nodes = [Node(job.name, hosts[int(at[0])], "*" in at, True) for at in places[job.name].split()]
+            job.nodes = [Node(job.name, hosts[int(at[0])], "*" in at, True, "")
+                         for at in places[job.name].split()]
             job.is_ordered = True
         rows = {name: {"state": state} for name, state in zip(places, states)}
         return [text for text, _ in Scene(jobs, rows, home, None, promise).faults()]
