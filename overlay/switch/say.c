@@ -51,7 +51,8 @@ static void repeat_if_due(struct vswitch *s, struct senv *e, struct other *o, un
 {
     vi_time interval = interval_of(e, o, n_envs, now);
     unsigned left = o->refreshes;
-    if (now - o->last_sent < interval)
+    /* Nobody acknowledges the statement of a host that takes no part. */
+    if (now - o->last_sent < interval || (e->away && !e->n_local))
         return;
 
     switch_say(s, e, o, now);

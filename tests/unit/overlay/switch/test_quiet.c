@@ -43,6 +43,19 @@ static void packets_do_not_grow(void **state)
     assert_in_range(packets_with(150), 1, few * 3 / 2);
 }
 
+static void a_host_that_takes_no_part_is_silent(void **state)
+{
+    (void)state;
+    quiet_world(1);
+    switch_step(h[1].s, now, &(struct switch_event){SWITCH_EV_AWAY, .env = env, .on = true});
+    switch_step(h[0].s, now, &(struct switch_event){SWITCH_EV_PARTICIPANTS, .env = env});
+    settle();
+
+    h[1].sent = 0;
+    pass(MEASURED);
+    assert_int_equal(h[1].sent, 0);
+}
+
 static void a_forgotten_statement_is_asked_for(void **state)
 {
     (void)state;
@@ -64,6 +77,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(packets_do_not_grow, tear_down),
+        cmocka_unit_test_teardown(a_host_that_takes_no_part_is_silent, tear_down),
         cmocka_unit_test_teardown(a_forgotten_statement_is_asked_for, tear_down)};
     if (sodium_init() < 0)
         return 1;
