@@ -336,6 +336,12 @@ static void begin_attempt(struct turns *s, vi_time now, struct turn_job *j,
         refresh_hosts(s, now);
 }
 
+/* Returns the seconds that the next decision will add to the job's times. */
+static double uncounted_s(const struct turn_book *b, vi_time now, const struct turn_job *j)
+{
+    return (double)(now - (b->decided > j->known_since ? b->decided : j->known_since)) / VI_SEC;
+}
+
 /* A job has one wish at a time. Whoever gets no answer asks again. */
 static enum turn_news take_wish(struct turns *s, vi_time now, struct turn_job *j,
                                 const struct vi_id *from, const struct vi_id *domain,
@@ -359,7 +365,7 @@ static enum turn_news take_wish(struct turns *s, vi_time now, struct turn_job *j
     if (news != TURN_OUTDATED && r->kind != TURN_WISH_NONE && !j->shape.is_active &&
         !j->shape.saved) {
         j->used_s = m->times.used_s;
-        j->waited_s = fmax(j->waited_s, m->times.waited_s);
+        j->waited_s = fmax(j->waited_s, m->times.waited_s - uncounted_s(s->book, now, j));
     }
     if (news != TURN_NEWS)
         return news;
@@ -502,7 +508,8 @@ void turn_book_decide(struct turns *s, vi_time now)
 
     for (unsigned i = 0; i < b->n_jobs; i++) {
         (void)read_terms(s, b->order[i]);
-        turn_job_update(s, now, b->order[i], passed_s);
+        turn_job_update(s, now, b->order[i],
+                        fmin(passed_s, (double)(now - b->order[i]->known_since) / VI_SEC));
     }
     if (!turns_knows_all(s, now)) {
         turn_decide_by(b, s->represents_since + GRACE_PERIODS * s->cfg.period);
