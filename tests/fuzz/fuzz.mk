@@ -17,7 +17,7 @@ $(BUILD)/fuzz/fuzz_%: $(BUILD)/fuzz/obj/tests/fuzz/fuzz_%.o $(BUILD)/fuzz/libvio
 $(FUZZERS): $(patsubst %.c,$(BUILD)/fuzz/obj/%.o,$(wildcard tests/sim/invariants/*.c))
 # What these targets need of the simulator, by the files' names.
 simobj = $(foreach n,$(1),$(patsubst %.c,$(BUILD)/fuzz/obj/%.o,$(filter %/$(n).c,$(SIMLIB))))
-$(BUILD)/fuzz/fuzz_adapt: $(call simobj,policy_scenario policy_world policy_cpu policy_talk words tools)
+$(BUILD)/fuzz/fuzz_adapt: $(call simobj,policy_scenario policy_world policy_cpu policy_storage policy_talk words tools)
 $(BUILD)/fuzz/fuzz_trace: $(call simobj,trace tools)
 .PHONY: fuzz-built
 fuzz-built: need-analysis $(FUZZERS)
