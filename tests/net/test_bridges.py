@@ -72,7 +72,8 @@ def what_cannot_be_declared():
     for words, status, why in (("--bridge xenbr7", 1, "has no bridge `xenbr7`, but "),
                                ("--bridge eth0", 1, "has no bridge"),
                                ("--bridge vi-11223344", 1, "can't be declared"), ("--bridge ../x", 1, "can't be"),
-                               ("--bridge xenbr0 --strict", 1, "strict"), ("--bridge xenbr0 --guests 2 --kernel k", 1, "no image"),
+                               ("--bridge xenbr0 --strict", 1, "strict"),
+                               ("--bridge xenbr0 --guests 2 --kernel k", 1, "no image"),
                                ("xenbr0", 2, "did you mean `--bridge xenbr0`")):
         r = h1.violin("env", "create", "office", *words.split(), check=False)
         assert r.returncode == status and why in r.stderr, (words, r.returncode, r.stderr)

@@ -111,7 +111,8 @@ class FullSite:
         for guest in stayed:
             status = call(host.socket, "guest.show", {"guest": guest.name})["status"]
             assert status["reason"] == "saved", f"{guest.name} has lost power in the shutdown of {host.name}: {status}"
-            self.world.note(f"a {'small' if guest.mib == SMALL_MIB else 'large'} guest is saved in a shutdown of a full site")
+            size = "small" if guest.mib == SMALL_MIB else "large"
+            self.world.note(f"a {size} guest is saved in a shutdown of a full site")
 
     def take_turns(self, but):
         vcpus = {guest.name: guest.vcpus for guest in self.guests if guest.is_job}

@@ -69,7 +69,8 @@ def a_short_start_parks_a_long_one_of_its_cluster(world):
     must(world, clerk, "env start e 5-6 --run-time 10m")
     load(world, 100, 5, 6)
     queue = await_states(world, {"e[1-4]": "parked", "e[5-6]": "running"})
-    assert [(row["node_list"], row["run_time_s"]) for row in queue.values()] == [("5-6", 600), ("1-4", 3 * 86400)], queue
+    listed = [(row["node_list"], row["run_time_s"]) for row in queue.values()]
+    assert listed == [("5-6", 600), ("1-4", 3 * 86400)], queue
     assert unparked(world) == ["e-5", "e-6"]
     assert call(clerk.socket, "env.show", {"name": "e"})["run_time_s"] == 3 * 86400
 

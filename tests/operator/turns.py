@@ -249,7 +249,8 @@ class Turns:
         job.is_ordered = False
 
     def hosts_of(self, job):
-        return [host for host in self.world.home for guest in call(host.socket, "guests", {"off": 1}) if job.has(guest["name"])]
+        return [host for host in self.world.home for guest in call(host.socket, "guests", {"off": 1})
+                if job.has(guest["name"])]
 
     def start_again(self, job, need_s):
         self.must(f"env stop {job.name} --force")
@@ -417,7 +418,8 @@ class Turns:
         self.must(f"drain {host.name} --within-domain")
         self.world.ending.wait(2 * WRONG_FOR)
         if any(other is not host and cpus_of(other) >= cpus_of(host) for other in self.world.home):
-            wait_for(f"the jobs have left {host.name}", lambda: all(env_of(node.name) == CLUSTER for node in nodes_on(host)))
+            wait_for(f"the jobs have left {host.name}",
+                     lambda: all(env_of(node.name) == CLUSTER for node in nodes_on(host)))
         self.must(f"undrain {host.name}")
         self.drained, self.drain_changed_at = None, clock.monotonic()
 
