@@ -19,17 +19,6 @@
  * environment back. */
 #define REMOVAL_COUNTS (UINT64_C(1) << 62)
 
-struct env *envs_by_bridge(const struct daemon *d, const char *bridge)
-{
-    uint8_t id[ENV_BRIDGE_BYTES];
-    if (!env_bridge_reads(bridge, id))
-        return strcmp(bridge, IFACE_NO_BRIDGE) ? envs_by_declared(d, bridge) : NULL;
-    for (struct env *e = envs_first(d); e; e = envs_next(d, e))
-        if (!memcmp(e->def.id.b, id, sizeof id))
-            return e;
-    return NULL;
-}
-
 /* ---- bridge and TAP ---- */
 
 struct opening {

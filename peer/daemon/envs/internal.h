@@ -26,6 +26,7 @@ struct envs {
     struct env *env[ENV_MAX];       /* NULL: this place has never been used */
     unsigned places;                /* no later place of `env` was ever used */
     struct id_index by_id, by_name; /* of the used places; the second by a hash of name and home */
+    struct id_index by_bridge;      /* by the bytes of the id that a bridge's name has */
     /* The lists of environments in which this host takes part, as others were told last. */
     struct {
         bool told;
