@@ -4,8 +4,10 @@ import dataclasses
 import os
 import pathlib
 import random
+import subprocess
 import sys
 import tempfile
+from unittest import mock
 
 from harness import main, test
 from lab import ROOT
@@ -226,6 +228,21 @@ def slurms_words_are_read():
     for text, minutes in {"1:00": 1, "2:30:00": 150, "1-12:00:00": 2160, "UNLIMITED": slurm.UNLIMITED_MIN}.items():
         assert slurm.parse_limit(text) == minutes, text
     assert not violin.parse_refusal("ssh: connect to host h port 22: Connection refused\n").is_final
+
+
+@test
+def a_command_that_hangs_doesnt_end_the_service():
+    """while it makes a job fail: neither one of Slurm, nor a script that the job's user has stopped"""
+    job = slurm.Job(1, "CONFIGURING", frozenset([1]), 1, 10, "root", "test")
+    for shown in "", "   StdOut=/home/bob/slurm-1.out":
+        def hangs(words, shown=shown, **more):
+            if words[1] == "show":
+                return subprocess.CompletedProcess(words, 0, shown)
+            raise subprocess.TimeoutExpired(words, more["timeout"])
+
+        with mock.patch("subprocess.run", side_effect=hangs) as run:
+            slurm.Slurm("job").fail(job, "it never fits")
+        assert run.call_count == 3, run.mock_calls
 
 
 @test

@@ -19,7 +19,10 @@ def replace(path: pathlib.Path, text: str) -> bool:
     if path.exists() and path.read_text() == text:
         return False
     new = path.with_suffix(".new")
-    new.write_text(text)
+    with new.open("w") as f:
+        f.write(text)
+        f.flush()
+        os.fsync(f.fileno())  # or a power cut could leave a new file empty, and the service would never start again
     new.replace(path)
     return True
 

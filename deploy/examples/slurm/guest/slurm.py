@@ -78,14 +78,18 @@ def table(command: str, letters: str, *options: str) -> list[list[str]]:
     return [[fields[i].strip(), *fields[i + 1:i + len(letters)]] for i in range(0, len(fields) - 1, len(letters))]
 
 
-def update(*words: str) -> bool:
+def attempt(*words: str) -> bool:
     """Returns False if it fails, as for a job that has just ended. What is still needed is tried in the next round."""
     try:
-        run("scontrol", "update", *words)
+        run(*words)
     except Silent as e:
         print(e, file=sys.stderr)
         return False
     return True
+
+
+def update(*words: str) -> bool:
+    return attempt("scontrol", "update", *words)
 
 
 class Slurm:
@@ -147,8 +151,8 @@ class Slurm:
             with contextlib.suppress(KeyError):  # the account has been removed
                 members.run_as(pwd.getpwnam(job.user), 'cat >>"$0"', output[1], text=f"{MARK}{why}\n")
         else:
-            subprocess.run(["scontrol", "notify", str(job.id), MARK + why])
-        subprocess.run([sys.executable, "-B", __file__, str(job.id)], timeout=30)
+            attempt("scontrol", "notify", str(job.id), MARK + why)
+        attempt(sys.executable, "-B", __file__, str(job.id))
 
 
 def complete_as_failed(job: int) -> int:
