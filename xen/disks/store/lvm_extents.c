@@ -8,14 +8,9 @@
 #include "peer/base/fail.h"
 #include "xen/disks/pool/lvm.h"
 #include "xen/disks/store/lvm_plan.h"
+#include "xen/disks/store/volumes.h"
 
 #define REPORT 16384
-
-/* GROUP/NAME */
-static const char *name_of(const char *path)
-{
-    return path + strlen("/dev/");
-}
 
 /* Finds the drive of the volume's last extents. Returns VI_EUNSUPPORTED unless all its segments are
  * linear and may lie anywhere: hand-picked extents could put two legs of a RAID onto one drive. */
@@ -25,7 +20,7 @@ static int find_last_drive(const struct disk_home *volume, char drive[DISK_PATH]
     char text[REPORT], type[32], own_policy[32], groups_policy[32];
     int err = lvm_run(LVM_COMMAND("lvs", "--noheadings", "--segments", "-o",
                                   "segtype,lv_allocation_policy,vg_allocation_policy,devices",
-                                  name_of(volume->path)),
+                                  volume_name(volume->kind, volume->path)),
                       text, sizeof text, why, cap);
 
     drive[0] = '\0';
@@ -53,7 +48,7 @@ int lvm_extents_set_aside(const struct disk_home *volume, const char *temporary,
     if (err)
         return err;
 
-    snprintf(group, sizeof group, "%.*s", (int)(name - name_of(temporary)) - 1, name_of(temporary));
+    volume_group(volume->kind, temporary, group);
     snprintf(size, sizeof size, "%" PRIu64 "s", sectors);
     const struct lvm_command on_last_drive = {
         .words = TOOL_WORDS("lvcreate", "-qy", "-n", name, "-L", size, group, last_drive),
@@ -73,9 +68,9 @@ int lvm_extents_hand_over(const char *temporary, const struct disk_home *volume,
     const char *words[FIXED + LVM_DRIVES_MAX + 1] = {"lvextend", "-q", "-L", size, volume->path};
     unsigned n = FIXED;
 
-    int err = lvm_run(
-        LVM_COMMAND("lvs", "--noheadings", "--segments", "-o", "seg_pe_ranges", name_of(temporary)),
-        ranges, sizeof ranges, why, cap);
+    int err = lvm_run(LVM_COMMAND("lvs", "--noheadings", "--segments", "-o", "seg_pe_ranges",
+                                  volume_name(volume->kind, temporary)),
+                      ranges, sizeof ranges, why, cap);
     for (char *rest = ranges, *range; !err && (range = strsep(&rest, " \n"));)
         if (range[0] && n == FIXED + LVM_DRIVES_MAX)
             err = vi_fail(VI_EFULL, why, cap,
@@ -87,12 +82,14 @@ int lvm_extents_hand_over(const char *temporary, const struct disk_home *volume,
         err = vi_fail(VI_EIO, why, cap, "LVM doesn't list the extents of %s", temporary);
 
     /* A discarded extent needn't read as zeros. */
-    const struct lvm_command removal = {.words = TOOL_WORDS("lvremove", "-qf", name_of(temporary)),
-                                        .settings = "devices/issue_discards=0"};
+    const struct lvm_command removal = {
+        .words = TOOL_WORDS("lvremove", "-qf", volume_name(volume->kind, temporary)),
+        .settings = "devices/issue_discards=0"};
     if (err || (err = lvm_run(removal, NULL, 0, why, cap)) != 0)
         return err;
 
     snprintf(size, sizeof size, "%" PRIu64 "s", sectors);
-    return lvm_run((struct lvm_command){.words = words, .group = name_of(volume->path)}, NULL, 0,
-                   why, cap);
+    return lvm_run(
+        (struct lvm_command){.words = words, .group = volume_name(volume->kind, volume->path)},
+        NULL, 0, why, cap);
 }

@@ -5,7 +5,7 @@
  * may be longer than the record, as if somebody had enlarged them. Or the device may be shorter,
  * which disk_store_device() mends.
  *
- * A thick volume's new extents are cleared in a temporary volume, whose path is in the file
+ * A linear volume's new extents are cleared in a temporary volume, whose path is in the file
  * SET_ASIDE meanwhile. So not even a guest of `xl` ever reads what was in them.
  *
  * Where LVM must choose the extents, they are cleared in place. Before such a volume is extended,

@@ -23,15 +23,14 @@
 #define APPEARS_MOST 200                       /* looks */
 #define ZVOLS_KNOWN  256
 
-/* GROUP/NAME, or ZFS's POOL/NAME. */
-static const char *name_of(enum home_kind kind, const char *path)
+const char *volume_name(enum home_kind kind, const char *path)
 {
     return path + strlen(kind == HOME_ZVOL ? "/dev/zvol/" : "/dev/");
 }
 
-static void group_of(enum home_kind kind, const char *path, char out[DISK_PATH])
+void volume_group(enum home_kind kind, const char *path, char out[DISK_PATH])
 {
-    const char *name = name_of(kind, path);
+    const char *name = volume_name(kind, path);
     snprintf(out, DISK_PATH, "%.*s", (int)(home_leaf(path) - name) - 1, name);
 }
 
@@ -67,7 +66,7 @@ unsigned volume_zfs_properties(const char *path)
 
     struct known *k = &known[minor(st.st_rdev) / 16 % ZVOLS_KNOWN];
     if (k->node != st.st_ino)
-        *k = (struct known){st.st_ino, of_dataset(name_of(HOME_ZVOL, path))};
+        *k = (struct known){st.st_ino, of_dataset(volume_name(HOME_ZVOL, path))};
     return k->properties;
 }
 
@@ -89,7 +88,7 @@ int volume_fits(struct disk_home *h, const struct home_need *need)
     char group[DISK_PATH];
     struct lvm_plan plan;
 
-    group_of(h->kind, h->path, group);
+    volume_group(h->kind, h->path, group);
     if (h->kind == HOME_ZVOL)
         return zfs_plan(group, need);
 
@@ -133,7 +132,7 @@ int volume_make(enum home_kind kind, const char *path, const struct home_need *n
     uint64_t step = zfs ? ZVOL_STEP : 1;
     struct lvm_plan plan;
 
-    group_of(kind, path, group);
+    volume_group(kind, path, group);
     int kept = zfs ? zfs_plan(group, need) : lvm_plan(&plan, group, need);
     if (kept < 0)
         return vi_fail(kept, why, cap, "there is no room for it in %s", group);
@@ -143,8 +142,8 @@ int volume_make(enum home_kind kind, const char *path, const struct home_need *n
     int err = disk_properties_refuse(need->demand.needs & ~(unsigned)kept, "the free space there",
                                      why, cap);
     if (!err)
-        err = zfs ? tool_run(TOOL_WORDS("zfs", "create", "-V", size, name_of(kind, path)), NULL, 0,
-                             why, cap)
+        err = zfs ? tool_run(TOOL_WORDS("zfs", "create", "-V", size, volume_name(kind, path)), NULL,
+                             0, why, cap)
                   : lvm_create(&plan, group, home_leaf(path), size, why, cap);
     if (!err)
         err = appears(path, why, cap);
@@ -159,13 +158,13 @@ int volume_extend(const struct disk_home *h, uint64_t sectors, char *why, size_t
 {
     char group[DISK_PATH];
 
-    group_of(h->kind, h->path, group);
+    volume_group(h->kind, h->path, group);
     return lvm_extend(h, group, sectors, why, cap);
 }
 
 int volume_rename(enum home_kind kind, const char *from, const char *to, char *why, size_t cap)
 {
-    const char *old = name_of(kind, from), *new = name_of(kind, to);
+    const char *old = volume_name(kind, from), *new = volume_name(kind, to);
     int err = run_either(kind, TOOL_WORDS("zfs", "rename", old, new),
                          LVM_COMMAND("lvrename", "-q", old, new), NULL, 0, why, cap);
     return err ? err : appears(to, why, cap);
@@ -174,13 +173,13 @@ int volume_rename(enum home_kind kind, const char *from, const char *to, char *w
 /* Neither is told to take snapshots along. */
 int volume_remove(enum home_kind kind, const char *path, char *why, size_t cap)
 {
-    const char *name = name_of(kind, path);
+    const char *name = volume_name(kind, path);
     char snapshots[DISK_PATH + 16], group[DISK_PATH], text[64];
 
     if (kind == HOME_ZVOL)
         return tool_run(TOOL_WORDS("zfs", "destroy", name), NULL, 0, why, cap);
 
-    group_of(kind, path, group);
+    volume_group(kind, path, group);
     snprintf(snapshots, sizeof snapshots, "origin=\"%s\"", home_leaf(path));
     int err = lvm_run(LVM_COMMAND("lvs", "--noheadings", "-o", "lv_name", "-S", snapshots, group),
                       text, sizeof text, why, cap);
@@ -194,12 +193,12 @@ bool volume_is_stalled(const char *path, char *why, size_t cap)
 {
     bool is_zvol = !strncmp(path, "/dev/zvol/", strlen("/dev/zvol/"));
 
-    return stalled_in(is_zvol ? name_of(HOME_ZVOL, path) : path, why, cap);
+    return stalled_in(is_zvol ? volume_name(HOME_ZVOL, path) : path, why, cap);
 }
 
 bool volume_exists(enum home_kind kind, const char *path)
 {
-    const char *name = name_of(kind, path);
+    const char *name = volume_name(kind, path);
     char why[WHY];
 
     /* A stalled command may be making or renaming it, and its group can't be asked. */
@@ -210,7 +209,7 @@ bool volume_exists(enum home_kind kind, const char *path)
 
 bool volume_uuid(enum home_kind kind, const char *path, char out[DISK_PATH])
 {
-    const char *name = name_of(kind, path);
+    const char *name = volume_name(kind, path);
     char text[DISK_PATH - sizeof "LVM-"], why[WHY];
     bool zfs = kind == HOME_ZVOL;
 
@@ -229,7 +228,7 @@ bool volume_uuid(enum home_kind kind, const char *path, char out[DISK_PATH])
 
 int64_t volume_made_at(enum home_kind kind, const char *path)
 {
-    const char *name = name_of(kind, path);
+    const char *name = volume_name(kind, path);
     const struct lvm_command lvs = {.words =
                                         TOOL_WORDS("lvs", "--noheadings", "-o", "lv_time", name),
                                     .settings = "report{time_format=\"%s\"}"};

@@ -4,6 +4,10 @@
 
 #include "xen/disks/store/home.h"
 
+/* Returns GROUP/NAME, or ZFS's POOL/NAME. */
+const char *volume_name(enum home_kind kind, const char *path);
+void volume_group(enum home_kind kind, const char *path, char out[DISK_PATH]);
+
 /* Returns the properties of need->demand.has that a volume in the group of h would keep, and gives
  * h that volume's kind. VI_ENOTFOUND: this host has no such group. VI_EFULL: it has no room. */
 int volume_fits(struct disk_home *h, const struct home_need *need);
