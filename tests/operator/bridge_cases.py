@@ -1,6 +1,8 @@
 """Cases with jobs on declared bridges."""
+from command import Command
+from mishaps import lose_power
 from observe import domains_on
-from scripts import SMALL, case, host_of, move_abroad, must
+from scripts import SMALL, case, ended, fail_with, host_of, move_abroad, must, public_key
 from stage import call, wait_for
 from turns import give_bridge
 
@@ -34,3 +36,16 @@ def nodes_of_a_declared_bridge_are_removed_in_another_domain(world):
     move_abroad(world, "e", "--bridge ranks")
     must(world, world.home[1], "env remove e --force")
     assert not any(map(domains_on, world.lab.hosts))
+
+
+@case
+def a_declared_bridge_isnt_granted_while_a_host_is_silent(world):
+    """That host may have an address on the LAN."""
+    give_bridge(world.home, "ranks")
+    must(world, world.home[0], f"env create e --bridge ranks --guests 1 {SMALL}")
+    clerk = host_of(world, "e-1")
+    silent = next(host for host in world.home if host is not clerk)
+    lose_power(world, silent)
+    grant = Command(clerk, f"env grant e --owner ada --ssh-key {public_key(world)}")
+    fail_with(ended(world, grant), "may have an address on this LAN")
+    silent.start()

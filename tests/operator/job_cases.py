@@ -226,6 +226,10 @@ def jobs_of_one_cluster_stay_in_different_domains(world):
     must(world, clerk, "env start e 5 --run-time 10h")
     wait_for("it is lengthened", lambda: rows(world)["e[5]"]["run_time_s"] == 36000)
 
+    must(world, clerk, "env stop e 4")
+    fail_with(ended(world, Command(clerk, "env start e 3-5 --run-time 1h")), "in two domains")
+    assert "e-4" not in nodes(world)
+
 
 @case
 def a_young_start_outlives_a_restart_while_a_host_is_away(world):

@@ -1,5 +1,4 @@
 """Cases in which what is off must stay off. host1 to host3 are at home."""
-import base64
 import os
 import time
 from pathlib import Path
@@ -8,7 +7,7 @@ from burst_cases import equip, reboot
 from command import Command
 from mishaps import lose_power
 from observe import domains_on
-from scripts import SMALL, case, create_on, create_with_xl, ended, fail_with, host_of, must
+from scripts import SMALL, case, create_on, create_with_xl, ended, fail_with, host_of, must, public_key
 from stage import call, clock, wait_for
 from world import await_start
 
@@ -92,13 +91,11 @@ def a_boot_starts_a_node_that_its_hosts_shutdown_has_ended(world):
 def a_start_that_waits_for_memory_ends_with_the_grant(world):
     host = world.home[0]
     equip(world, 4, 4, 4)
-    key = Path(world.lab.dir, "ada.pub")
-    key.write_text("ssh-ed25519 " + base64.b64encode(b"\0\0\0\x0bssh-ed25519\0\0\0\x20" + bytes(32)).decode())
     must(world, host, "env create e --guests 1 --kernel vmlinuz --memory 200G")
     must(world, host, "env stop e")
     clock.sleep(30)
     must(world, host, "env create full --guests 3 --kernel vmlinuz --memory 200G")
-    must(world, host, f"env grant e --owner ada --ssh-key {key} --until 1m")
+    must(world, host, f"env grant e --owner ada --ssh-key {public_key(world)} --until 1m")
 
     start = Command(host, "env start e")
     clock.sleep(90)

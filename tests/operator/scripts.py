@@ -1,6 +1,8 @@
 """The steps of which the cases and crossings are made."""
+import base64
 import contextlib
 import re
+from pathlib import Path
 
 from command import Command
 from observe import domains_on
@@ -58,6 +60,13 @@ def create_on(world, host, guest="e-1"):
     must(world, host, f"env create e --guests 1 {SMALL}")
     if (first := host_of(world, guest)) is not host:
         must(world, first, f"migrate {guest} {host.name}")
+
+
+def public_key(world):
+    """Returns the path of an owner's key."""
+    key = Path(world.lab.dir, "ada.pub")
+    key.write_text("ssh-ed25519 " + base64.b64encode(b"\0\0\0\x0bssh-ed25519\0\0\0\x20" + bytes(32)).decode())
+    return key
 
 
 def create_with_xl(world, host):

@@ -287,6 +287,29 @@ static void test_time_used_elsewhere_gains_nothing(void **state)
     begin((struct job){.run_time_s = 30 * MINUTE});
 }
 
+static void test_a_partner_cannot_fill_the_queue_with_invented_jobs(void **state)
+{
+    (void)state;
+    open_lender(1);
+    begin((struct job){.run_time_s = 4 * HOUR});
+    struct job *visitor = order(tiny(0));
+    run_for(SOON);
+
+    for (uint32_t serial = 1; serial <= TURN_JOBS; serial++) {
+        const struct turn_msg m = {TURN_MSG_WISH, visitor->id, .stamp = w.now, .serial = serial,
+                                   .wish = {visitor->request}};
+        uint8_t data[TURN_MESSAGE_MAX];
+        int len = turn_encode(&m, data);
+
+        assert_true(len > 0);
+        step(&w.host[LENDER], (struct turns_event){TURNS_EV_MESSAGE, w.host[partner[0]].id,
+                                                   .data = data, .len = (size_t)len});
+    }
+
+    struct job *own = order((struct job){.run_time_s = 5 * MINUTE});
+    RUN_UNTIL(runs(own), PERIOD);
+}
+
 /* ---- hosts that don't know the reason ---- */
 
 static void test_the_reason_is_an_addition_to_an_older_one(void **state)
@@ -321,6 +344,7 @@ int main(void)
         WORLD_TEST(test_a_tiny_run_time_counts_as_five_minutes),
         WORLD_TEST(test_a_changed_run_time_prolongs_no_turn),
         WORLD_TEST(test_time_used_elsewhere_gains_nothing),
+        WORLD_TEST(test_a_partner_cannot_fill_the_queue_with_invented_jobs),
         WORLD_TEST(test_the_reason_is_an_addition_to_an_older_one),
     };
 
