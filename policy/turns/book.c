@@ -418,7 +418,7 @@ static bool may_concern(const struct turns *s, const struct vi_id *domain, const
                                         (!h->allows || h->allows(h->arg, &m->env, domain)));
 }
 
-/* Nor can it fill the book with the jobs of one that does. */
+/* Keeps another domain from filling the book with invented jobs of a real environment. */
 static bool has_room_for_visitor(const struct turn_book *b, const struct turn_msg *m)
 {
     const struct vi_id job = turn_job_id(&m->env, m->serial);

@@ -11,11 +11,10 @@
 #define WAIT_S    30
 #define RETRY_S   20
 #define OWNED_MAX 8 /* of one kind and owner: waiting starts hinder no stop */
-#define OWNED_JOBS_MAX                                                                             \
-    128 /* the same for starts and stops: a batch system has one for each job                      \
-         */
-#define READERS_MAX (OPERATIONS_MAX / 2) /* the rest is left to root */
-#define SLOW_ANSWER (20 * VI_SEC)
+/* Of one owner's starts, and of its stops. A batch system has one for each job. */
+#define OWNED_JOBS_MAX 128
+#define READERS_MAX    (OPERATIONS_MAX / 2) /* the rest is left to root */
+#define SLOW_ANSWER    (20 * VI_SEC)
 
 /* host: as in an operation's call. */
 static const char *name_of(struct daemon *d, const char *host)

@@ -14,7 +14,7 @@
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/queue/queue.h"
 
-/* The queue is read at this interval, and once more as seldom for each QUEUE_ROWS that it lists. */
+/* Between two readings of the queue lie QUEUE_EVERY, and as much again for each QUEUE_ROWS jobs. */
 #define QUEUE_EVERY (2 * VI_SEC)
 #define QUEUE_ROWS  100
 /* A power cut loses at most so much of a change, and of a span that goes on. */

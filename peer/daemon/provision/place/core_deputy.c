@@ -14,8 +14,8 @@
 #define RENEW_EVERY     (10 * VI_SEC)
 #define RENEW_SPACING   VI_SEC        /* between a host's renewals at one deputy, on average */
 #define RENEWALS_MISSED 6             /* then a deposit lapses */
-#define TAKEN_AFTER     (60 * VI_SEC) /* the last renewal */
-#define AWAY_LEAST      (30 * VI_SEC)
+#define TAKEN_AFTER     (60 * VI_SEC) /* without a renewal, before the deputy goes on */
+#define AWAY_LEAST      (30 * VI_SEC) /* and so long must gossip have missed the host */
 #define OUTCOME_KEPT    (30 * 24 * VI_HOUR)
 #define DEPOSITS_MOST   (4 * PROVISION_WAITING)
 

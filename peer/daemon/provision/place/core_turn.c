@@ -240,15 +240,10 @@ static void await_release(struct provision *m, vi_time now, struct provision_job
 /* A job has one wish. An order can meet another one's after a deputy has taken either over. */
 static bool is_behind_same_wish(const struct provision *m, const struct provision_job *j)
 {
-    bool is_earlier = true;
-
-    for (const struct provision_job *o = m->jobs; o; o = o->next) {
-        is_earlier &= o != j;
-        if (is_earlier && o->used && o->phase != JOB_OVER &&
-            o->turn.request.kind != TURN_WISH_NONE && vi_id_equal(&o->env, &j->env) &&
-            o->turn.job.serial == j->turn.job.serial)
+    for (const struct provision_job *o = m->jobs; o && o != j; o = o->next)
+        if (o->used && o->phase != JOB_OVER && o->turn.request.kind != TURN_WISH_NONE &&
+            vi_id_equal(&o->env, &j->env) && o->turn.job.serial == j->turn.job.serial)
             return true;
-    }
     return false;
 }
 
