@@ -354,13 +354,21 @@ static uint64_t due_kb(const struct policy *p, vi_time now, const struct guest_s
     return packed ? 0 : own_kb(g);
 }
 
+/* Returns what a guest lacks of `kb`. Less than a step counts only if the policy has set that
+ * target, as when a loan came back in parts. Otherwise it is the hypervisor's rounding. */
+static uint64_t lacks_of(const struct guest_state *g, uint64_t kb)
+{
+    bool is_policys_target = g->in.target_kb == g->asked_kb;
+
+    return is_policys_target ? vi_excess(kb, g->in.target_kb) : beyond(kb, g->in.target_kb);
+}
+
 /* Returns what is left of kb. A guest gets a part of what it lacks only if that is `least`. */
 static int64_t give_back(struct policy *p, vi_time now, int64_t kb, bool all, uint64_t least)
 {
     unsigned n = 0;
     for (struct guest_state *g = p->guests; g < p->guests + p->top && n < CHANGES; g++) {
-        uint64_t lacks =
-            beyond(all ? due_kb(p, now, g) : policy_guaranteed_kb(p, g), g->in.target_kb);
+        uint64_t lacks = lacks_of(g, all ? due_kb(p, now, g) : policy_guaranteed_kb(p, g));
         /* What its balloon hasn't given up yet costs nothing. */
         uint64_t has = all ? 0 : vi_lesser(lacks, beyond(g->in.current_kb, g->in.target_kb));
         uint64_t gets = vi_lesser(lacks, has + (kb > 0 ? (uint64_t)kb : 0));

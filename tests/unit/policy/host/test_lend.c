@@ -103,6 +103,23 @@ static void a_promise_is_reclaimed_at_once_and_returned(void **unused)
     assert_int_equal(mib_of(IDLE), 4000);
 }
 
+/* Memory becomes free in two parts, and the second is ever smaller. */
+static void a_loan_that_returns_in_parts_returns_whole(void **unused)
+{
+    (void)unused;
+    for (uint64_t kept_mib = 1500; kept_mib > 200; kept_mib--) {
+        h.s.reserved_kb = 3200 * PH_MIB;
+        run(30);
+        assert_true(mib_of(IDLE) < 2500);
+
+        h.s.reserved_kb = kept_mib * PH_MIB;
+        run(3);
+        h.s.reserved_kb = 0;
+        run(3);
+        assert_int_equal(h.guest[IDLE].target_kb, 4000 * PH_MIB);
+    }
+}
+
 static void a_nearly_full_host_frees_a_tenth_and_rests(void **unused)
 {
     (void)unused;
@@ -227,6 +244,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(one_jump_takes_no_more_than_it_needs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_floor_is_a_lower_bound, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_promise_is_reclaimed_at_once_and_returned, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_loan_that_returns_in_parts_returns_whole, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_nearly_full_host_frees_a_tenth_and_rests, set_up,
                                         tear_down),
