@@ -50,6 +50,11 @@ def failures(output, status):
     return found
 
 
+def shortened(line):
+    """A failure's line begins with the test, and ends with the reason, so a long one loses its middle."""
+    return line if len(line) <= 900 else f"{line[:400]} ... {line[-500:]}"
+
+
 def name_of(command):
     """The program's path below build/unit or tests/, as two may have the same last name, and plain words after it."""
     words = [w for w in shlex.split(command) if not re.search(r"^\w+=|(^|/)(env|nice|python3)$", w)]
@@ -122,7 +127,7 @@ def main():
                   f"{f', {f} FAILED' if f else ''}  {took:.1f} s", flush=True)
             skipped += [f"{name}: {line}" for line in skips(out)]
             if f:
-                failed += [f"{name}: {line}"[:400] for line in failures(out, status)]
+                failed += [shortened(f"{name}: {line}") for line in failures(out, status)]
             if f and not a.show:
                 print("\n".join("      " + l for l in out.splitlines()[-120:]), flush=True)
     os.makedirs(a.results, exist_ok=True)
