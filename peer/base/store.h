@@ -121,6 +121,7 @@ enum store_kind {
     STORE_FEDERATION_HOST = 27,  /* the presence of one of its hosts */
     STORE_FEDERATION_TURNS = 28, /* the promise of equal turns to that domain */
     STORE_JOB_TIMES = 162,       /* of the jobs on this host: peer/daemon/queue/times.c */
+    STORE_TAKEN_ORDER = 163,     /* of an absent host: peer/daemon/provision/place/core_deputy.c */
     STORE_OWN_CAP = 23,      /* of a guest that a quota has capped: peer/daemon/envmove/quota.c */
     STORE_IMAGE = 24,        /* an image on this host, by its path: peer/daemon/images/images.c */
     STORE_REPLICATION = 110, /* a schedule of this receiver: peer/daemon/replicas/wire.h */

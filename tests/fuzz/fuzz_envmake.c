@@ -155,6 +155,7 @@ static void feed(struct provision *m, struct keeper *k, const uint8_t *data, siz
     if (size > 22)
         memcpy(key.b, data + 7, 16); /* where a guest's record has its own */
     (void)provision_load(m, now, PROVISION_RECORD_JOB, &key, data, size);
+    (void)provision_load(m, now, PROVISION_RECORD_TAKEN, &key, data, size);
     load_guest(m, k, &key, data, size);
     load_former(m, k, STORE_MOVED, data, size);
     load_former(m, k, STORE_KEPT, data, size);

@@ -294,6 +294,29 @@ def a_host_that_was_cut_off_repeats_no_start(world):
 
 
 @case
+def a_deputy_that_restarts_lets_no_start_run_twice(world):
+    """It restarts while its copy waits, and again after the nodes have powered themselves off."""
+    def restart_the_others():
+        for host in world.home[:2]:  # one of them is the deputy
+            crash(host)
+            clock.sleep(30)
+
+    clerk = lose_the_host_of_a_waiting_start(world)
+    clock.sleep(120)
+    restart_the_others()
+    must(world, world.home[0], "env stop other")
+    await_states(world, {"e[1-4]": "running"})
+    for name in nodes(world):
+        host_of(world, name).sim(f"shutdown {name}")
+    await_states(world, {})
+    restart_the_others()
+
+    bring_back(clerk)
+    clock.sleep(120)
+    assert not nodes(world) and not rows(world)
+
+
+@case
 def a_start_that_is_repeated_while_its_host_is_away_has_its_turn(world):
     clerk = prepare(world, nodes=4)
     must(world, clerk, "env priority e --run-time 9h")

@@ -281,6 +281,8 @@ int provision_load(struct provision *m, vi_time now, enum provision_record kind,
     int err;
     if (kind == PROVISION_RECORD_GUEST)
         return load_guest(m, now, key, data, len);
+    if (kind == PROVISION_RECORD_TAKEN)
+        return provision_load_taken(m, now, key, data, len);
 
     if (!(j = provision_job_add(m)))
         return VI_ENOMEM;

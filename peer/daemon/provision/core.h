@@ -231,7 +231,11 @@ enum provision_kind {
     PROVISION_RESERVE
 };
 
-enum provision_record { PROVISION_RECORD_GUEST = 1, PROVISION_RECORD_JOB = 2 };
+enum provision_record {
+    PROVISION_RECORD_GUEST = 1,
+    PROVISION_RECORD_JOB,
+    PROVISION_RECORD_TAKEN /* of an order that this host has taken over as a deputy */
+};
 
 struct provision_hooks {
     void *arg;

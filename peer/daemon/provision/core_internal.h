@@ -579,6 +579,9 @@ void provision_note_outcome(struct provision *m, const struct provision_job *j);
 void provision_take_deposits(struct provision *m, vi_time now, const struct vi_id *env);
 /* Takes jobs over whose hosts have been away for long. Returns whether others may follow. */
 bool provision_deposits_tick(struct provision *m, vi_time now);
+/* Reads the record of a job that this host took over before its restart. */
+int provision_load_taken(struct provision *m, vi_time now, const struct vi_id *copy,
+                         const uint8_t *data, size_t len);
 void provision_deposits_free(struct provision *m);
 
 /* place/core_table.c */

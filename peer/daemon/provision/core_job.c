@@ -42,12 +42,12 @@ void provision_job_over(struct provision *m, struct provision_job *j, int err, c
     provision_unlock(m, j);
     provision_turn_end(m, j);
     provision_deposit_end(m, j);
+    j->err = err;
+    provision_note_outcome(m, j);
     provision_job_forget(m, j);
     provision_fault(m, "envmake.job.over");
     j->phase = JOB_OVER;
     j->away.retries = false;
-    j->err = err;
-    provision_note_outcome(m, j);
     if (why != j->why)
         provision_say(j->why, why);
     if (!fx)

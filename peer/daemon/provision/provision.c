@@ -35,7 +35,10 @@ _Static_assert(ENV_RUN_TIME_MAX == TURN_RUN_TIME_MAX, "the queue takes any `run-
 
 static enum store_kind store_kind_of(enum provision_record kind)
 {
-    return kind == PROVISION_RECORD_GUEST ? STORE_GUEST : STORE_MAKING;
+    static const enum store_kind kinds[] = {[PROVISION_RECORD_GUEST] = STORE_GUEST,
+                                            [PROVISION_RECORD_JOB] = STORE_MAKING,
+                                            [PROVISION_RECORD_TAKEN] = STORE_TAKEN_ORDER};
+    return kinds[kind];
 }
 
 static int save(void *arg, enum provision_record kind, const struct vi_id *key, const uint8_t *data,
@@ -322,7 +325,8 @@ static int load_records(struct daemon *d, enum provision_record kind)
 
 void provision_resume(struct daemon *d)
 {
-    if (load_records(d, PROVISION_RECORD_GUEST) || load_records(d, PROVISION_RECORD_JOB))
+    if (load_records(d, PROVISION_RECORD_GUEST) || load_records(d, PROVISION_RECORD_JOB) ||
+        load_records(d, PROVISION_RECORD_TAKEN))
         return;
     provision_disk_load(d);
     provision_loaded(d->provision->core, daemon_now());

@@ -2,12 +2,17 @@
  *
  * The host keeps depositing the order's record with another member, its *deputy*. Once the host has
  * been away for a minute, the deputy goes on with a copy of the order. A host that is back asks its
- * deputy first, and takes the order back if the copy still waits. */
+ * deputy first, and takes the order back if the copy still waits.
+ *
+ * A deputy stores what became of a copy, so that no restart lets the order run twice. It doesn't
+ * store a mere deposit, since the order may end while the deputy is down. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/assert.h"
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 
 #define FIRST_AFTER     (2 * VI_SEC) /* most orders have their turn before */
@@ -29,6 +34,14 @@ struct provision_deposit {
     size_t len;
     uint8_t record[PROVISION_DESCRIPTION];
 };
+
+/* clang-format off */
+static const struct codec taken_codec = CODEC(provision_deposit, PROVISION_RECORD_MAX, F_TUPLE(
+    F_VERSION(1),
+    F_BYTES(provision_deposit, asker),
+    F_UINT(provision_deposit, outcome, GUEST_COPYING),
+    F_LATER));
+/* clang-format on */
 
 /* Returns how often each deposit is renewed, if a host has so many at one deputy. */
 static vi_time interval_for(unsigned deposits)
@@ -179,7 +192,21 @@ static unsigned count_deposits_of(const struct provision *m, const struct vi_id 
     return n;
 }
 
-static void drop(struct provision *m, struct provision_deposit **link)
+/* Returns the new deposit, which is a copy of `from`, or NULL if there is no room for it. */
+static struct provision_deposit *add(struct provision *m, const struct provision_deposit *from)
+{
+    struct provision_deposit *x = m->n_deposits < DEPOSITS_MOST ? malloc(sizeof *x) : NULL;
+    if (!x)
+        return NULL;
+
+    *x = *from;
+    x->next = m->deposits;
+    m->deposits = x;
+    m->n_deposits++;
+    return x;
+}
+
+static void release(struct provision *m, struct provision_deposit **link)
 {
     struct provision_deposit *x = *link;
 
@@ -188,10 +215,42 @@ static void drop(struct provision *m, struct provision_deposit **link)
     free(x);
 }
 
+/* A record that can't be removed is loaded again, and lapses then. */
+static void drop(struct provision *m, struct provision_deposit **link)
+{
+    if ((*link)->is_taken)
+        (void)m->cfg.hooks.forget(m->cfg.hooks.arg, PROVISION_RECORD_TAKEN, &(*link)->copy);
+    release(m, link);
+}
+
 void provision_deposits_free(struct provision *m)
 {
     while (m->deposits)
-        drop(m, &m->deposits);
+        release(m, &m->deposits);
+}
+
+/* The hook warns of a failure. The deposit in memory still serves until a restart. */
+static void store_taken(struct provision *m, const struct provision_deposit *x)
+{
+    uint8_t record[PROVISION_RECORD_MAX];
+    int len = codec_encode(&taken_codec, x, record, sizeof record);
+
+    VI_ASSERT(x->is_taken && len > 0);
+    (void)m->cfg.hooks.save(m->cfg.hooks.arg, PROVISION_RECORD_TAKEN, &x->copy, record,
+                            (size_t)len);
+}
+
+int provision_load_taken(struct provision *m, vi_time now, const struct vi_id *copy,
+                         const uint8_t *data, size_t len)
+{
+    struct provision_deposit x;
+    if (codec_decode(&taken_codec, &x, data, len))
+        return VI_EPROTO;
+
+    x.copy = *copy;
+    x.heard_at = now;
+    x.is_taken = true;
+    return add(m, &x) ? 0 : VI_ENOMEM;
 }
 
 void provision_deposit_asked(struct provision *m, vi_time now, const struct vi_id *from,
@@ -215,15 +274,13 @@ void provision_deposit_asked(struct provision *m, vi_time now, const struct vi_i
     if (!q->len)
         return;
 
-    struct provision_deposit *x = m->n_deposits < DEPOSITS_MOST ? malloc(sizeof *x) : NULL;
+    struct provision_deposit *x =
+        add(m, &(struct provision_deposit){NULL, *from, q->env, q->job, now, .len = q->len});
     a->state = x ? GUEST_LEASED : GUEST_REFUSED;
     if (!x)
         return;
 
-    *x = (struct provision_deposit){m->deposits, *from, q->env, q->job, now, .len = q->len};
     memcpy(x->record, q->description, q->len);
-    m->deposits = x;
-    m->n_deposits++;
     x->lapses_at = now + RENEWALS_MISSED * interval_for(count_deposits_of(m, from));
 }
 
@@ -232,13 +289,17 @@ void provision_note_outcome(struct provision *m, const struct provision_job *j)
     struct provision_deposit *x = *link_to(m, &j->id);
 
     /* After any other failure, the order's own host may have better luck. */
-    if (x && (!j->err || j->err == VI_ECANCELED))
-        x->outcome = j->err ? GUEST_STOPPED : GUEST_COMMITTED;
+    if (!x || !x->is_taken || (j->err && j->err != VI_ECANCELED))
+        return;
+
+    x->outcome = j->err ? GUEST_STOPPED : GUEST_COMMITTED;
+    store_taken(m, x);
 }
 
 static void take_over(struct provision *m, vi_time now, struct provision_deposit *x)
 {
     x->is_taken = true;
+    store_taken(m, x);
     if (provision_load(m, now, PROVISION_RECORD_JOB, &x->copy, x->record, x->len))
         return;
 
