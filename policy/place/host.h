@@ -58,6 +58,8 @@ struct policy_load {
     uint64_t disk_free_kb;
     bool has_failed;    /* the host has just failed to create a guest, so it is chosen last */
     bool knows_serials; /* its release keeps an environment's jobs apart: see turn_job_id() */
+    /* Guests have come or gone since the host counted its memory. Only an answer says so. */
+    bool is_outdated;
 };
 
 struct place_host {

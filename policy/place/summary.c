@@ -23,11 +23,12 @@ enum { NODE_FREE_SHIFT = 24 }; /* in 255ths of the memory */
 enum { HAS_POOL = 1, HAS_FAILED = 2, KNOWS_SERIALS = 4 };
 enum { DISK_SHIFT = 3, POOL_CPUS_SHIFT = 11, POOL_CPUS_MASK = 4095 };
 enum { OTHER_POOLS_SHIFT = 23 }; /* in 255ths of the demand */
-#define DISK_STEPS      8        /* for a factor of two */
-#define CPU_SPEED_LEAST 32.0     /* MHz, on a logarithmic scale */
-#define CPU_SPEED_STEPS 24       /* for a factor of two */
-#define DORMANT_PARTS   64       /* of the capacity */
-#define YIELDING_PARTS  127      /* of the demand; so many take one byte */
+enum { OUTDATED_SHIFT = 31 };
+#define DISK_STEPS      8    /* for a factor of two */
+#define CPU_SPEED_LEAST 32.0 /* MHz, on a logarithmic scale */
+#define CPU_SPEED_STEPS 24   /* for a factor of two */
+#define DORMANT_PARTS   64   /* of the capacity */
+#define YIELDING_PARTS  127  /* of the demand; so many take one byte */
 #define SPREAD_PARTS    40
 #define MOST_MIB        ((uint64_t)1 << 30) /* one pebibyte */
 #define MOST_PCT        ((uint64_t)100 * 65536)
@@ -142,7 +143,8 @@ static uint64_t pack_storage(const struct policy_load *l)
     return (l->has_pool ? HAS_POOL : 0U) | (l->has_failed ? HAS_FAILED : 0U) |
            (l->knows_serials ? KNOWS_SERIALS : 0U) | disk << DISK_SHIFT |
            vi_lesser(l->pool_cpus, POOL_CPUS_MASK) << POOL_CPUS_SHIFT |
-           (uint64_t)lround(other_pools * BYTE_MOST) << OTHER_POOLS_SHIFT;
+           (uint64_t)lround(other_pools * BYTE_MOST) << OTHER_POOLS_SHIFT |
+           (uint64_t)l->is_outdated << OUTDATED_SHIFT;
 }
 
 static void unpack_storage(struct policy_load *l, uint64_t all)
@@ -152,6 +154,7 @@ static void unpack_storage(struct policy_load *l, uint64_t all)
     l->has_pool = all & HAS_POOL;
     l->has_failed = all & HAS_FAILED;
     l->knows_serials = all & KNOWS_SERIALS;
+    l->is_outdated = all >> OUTDATED_SHIFT & 1;
     l->disk_known = steps > 0;
     l->disk_free_kb = l->disk_known ? (uint64_t)ceil(1024 * exp2((steps - 1) / DISK_STEPS)) : 0;
     l->pool_cpus = all >> POOL_CPUS_SHIFT & POOL_CPUS_MASK;

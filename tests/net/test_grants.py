@@ -146,6 +146,17 @@ def a_key_is_added():
 
 @test
 @needs()
+def a_rebuilt_node_finds_the_memory_that_it_has_freed():
+    """Each host has room for one node, and counts its memory anew only once a second."""
+    do("env create full --guests 2 --kernel vmlinuz --memory 1024")
+    do(f"env grant full --owner ada --ssh-key {ada} --rebuild yes")
+    for _ in range(5):
+        owner(ada, "rebuild 1 --yes")
+    do("env remove full --yes --force")
+
+
+@test
+@needs()
 def a_new_owner():
     """new nodes have nothing of the former one, also if another host has the seed"""
     def opens_for():

@@ -342,6 +342,10 @@ int host_has_memory(struct daemon *d, unsigned by, uint64_t kb, uint64_t held_kb
  * then: how much more than that is promised by now, of kb in all. */
 void host_snapshot_taken(struct daemon *d, uint64_t promised_kb);
 uint64_t host_promised_since(const struct daemon *d, uint64_t kb);
+/* Notes that guests have come or gone, which the policy's last snapshot can't show. */
+void host_outdate_snapshot(struct daemon *d);
+/* Returns whether the policy's free memory may lack such a change, which lasts about a second. */
+bool host_snapshot_is_outdated(const struct daemon *d);
 /* Guests that are arriving by a handover. */
 unsigned host_arrivals(const struct daemon *d);
 /* Lists the guests for which this host stands by, and returns how many. */

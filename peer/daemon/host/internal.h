@@ -68,6 +68,7 @@ struct host {
     vi_time paused_until;    /* by the wall clock; 0: not paused */
     bool draining;
     uint64_t promised_kb; /* in the policy's last snapshot */
+    vi_time outdated_at;  /* when guests came or went that this snapshot lacks; 0: none did */
     STAILQ_HEAD(, waiting_start) starts;
     LIST_HEAD(, quiesce) quiesces;
     LIST_HEAD(, primaries_peer) primaries;

@@ -33,6 +33,18 @@ uint64_t host_arrived_kb(const struct daemon *d)
 void host_snapshot_taken(struct daemon *d, uint64_t promised_kb)
 {
     d->host->promised_kb = promised_kb;
+    if (host_figures_of(d) > d->host->outdated_at)
+        d->host->outdated_at = 0;
+}
+
+void host_outdate_snapshot(struct daemon *d)
+{
+    d->host->outdated_at = daemon_now();
+}
+
+bool host_snapshot_is_outdated(const struct daemon *d)
+{
+    return d->host->outdated_at || !host_guests_are_current(d);
 }
 
 uint64_t host_promised_since(const struct daemon *d, uint64_t kb)

@@ -536,8 +536,10 @@ void policy_guests_change(struct daemon *d, const struct hv_guest *guests, unsig
     unsigned same = 0;
     for (unsigned i = 0; i < n; i++)
         same += host_guest(d, &guests[i].uuid) != NULL;
-    if (had->known && (same < n || same < had->n || host_memory_comes(d)))
+    if (had->known && (same < n || same < had->n || host_memory_comes(d))) {
+        host_outdate_snapshot(d);
         (void)policy_is_younger(d, daemon_now());
+    }
 }
 
 void policy_turn(struct daemon *d, vi_time now)

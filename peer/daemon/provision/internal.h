@@ -38,8 +38,9 @@ struct host_search {
         SEARCH_OVER
     } stage;
     char domain[PROVISION_DOMAIN];
-    vi_time polled;       /* when the job has last asked */
-    vi_time since, again; /* of the stage; of the next invitation */
+    vi_time polled; /* when the job has last asked */
+    vi_time began;
+    vi_time since, again; /* of the stage; of the next invitation, or of the next search at home */
     bool inviting;        /* one has no answer yet */
     unsigned invited;     /* hosts, by the latest answer */
     char refusal[PROVISION_WHY];

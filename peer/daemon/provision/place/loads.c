@@ -61,6 +61,7 @@ static struct policy_load own_load(struct daemon *d)
     l.dormant_pct += 100 * vcpus;
 
     l.free_kb = vi_excess(l.free_kb, host_promised_since(d, kb));
+    l.is_outdated = host_snapshot_is_outdated(d);
     return l;
 }
 

@@ -14,9 +14,11 @@
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/provision/core_internal.h"
 
-#define ABANDONED    (3 * VI_SEC)  /* a job that hasn't asked for so long has ended */
-#define JUDGING_MOST (10 * VI_SEC) /* then hosts are left out that haven't described their CPUs */
-#define INVITE_EVERY (500 * VI_MSEC)
+#define ABANDONED     (3 * VI_SEC)  /* a job that hasn't asked for so long has ended */
+#define JUDGING_MOST  (10 * VI_SEC) /* then hosts are left out that haven't described their CPUs */
+#define INVITE_EVERY  (500 * VI_MSEC)
+#define RECOUNT_EVERY (200 * VI_MSEC)
+#define RECOUNT_MOST  (5 * VI_SEC) /* guests may come and go all the time */
 /* For the environment to become known there, and again for its hosts to become known here. */
 #define INVITE_MOST (20 * VI_SEC)
 
@@ -72,7 +74,8 @@ static struct host_search *search_of(struct daemon *d, const struct provision_se
             s = &all[i];
     if (!vi_id_equal(&s->job, &q->job) || strcmp(s->domain, q->domain) != 0 ||
         daemon_now() - s->polled > ABANDONED) {
-        *s = (struct host_search){.job = q->job, .since = daemon_now(), .loads.d = d};
+        *s = (struct host_search){
+            .job = q->job, .began = daemon_now(), .since = daemon_now(), .loads.d = d};
         snprintf(s->domain, sizeof s->domain, "%s", q->domain);
         vi_rng_id(&d->rng, &s->loads.subject);
     }
@@ -124,6 +127,22 @@ static void search_at_home(struct daemon *d, struct host_search *s,
         s->stage = SEARCH_OVER;
     else
         ask_loads(s);
+}
+
+/* Returns whether new guests may only lack memory because a host hasn't yet counted what its
+ * former guests have freed, as right after a removal. One more guest stands for a head. */
+static bool awaits_recount(const struct host_search *s, const struct provision_search *q)
+{
+    uint64_t slots = 0;
+    bool is_any_outdated = false;
+    if (q->domain[0] || q->place || !q->spec->kb || daemon_now() - s->began > RECOUNT_MOST)
+        return false;
+
+    for (const struct place_host *h = s->loads.host; h < s->loads.host + s->loads.n; h++) {
+        slots += h->load.free_kb / q->spec->kb;
+        is_any_outdated |= h->load.is_outdated;
+    }
+    return is_any_outdated && slots <= q->nodes;
 }
 
 /* ---- abroad ---- */
@@ -284,7 +303,7 @@ int provision_search(void *daemon, const struct provision_search *q,
 
     if (s->stage == SEARCH_NEW && q->domain[0])
         s->stage = SEARCH_FETCHES;
-    else if (s->stage == SEARCH_NEW && has_seed(daemon, s, q))
+    else if (s->stage == SEARCH_NEW && daemon_now() >= s->again && has_seed(daemon, s, q))
         search_at_home(daemon, s, q);
     if (s->stage == SEARCH_FETCHES)
         fetch_images(daemon, s, q);
@@ -292,6 +311,10 @@ int provision_search(void *daemon, const struct provision_search *q,
         await_hosts(daemon, s, q);
     if (s->stage == SEARCH_JUDGES)
         judge_hosts(daemon, s, q);
+    if (s->stage == SEARCH_OVER && awaits_recount(s, q)) {
+        s->stage = SEARCH_NEW;
+        s->again = daemon_now() + RECOUNT_EVERY;
+    }
     if (s->stage != SEARCH_OVER)
         return VI_EAGAIN;
 

@@ -131,7 +131,8 @@ static void a_failed_host_and_the_replicas_come_last(void **unused)
 
 static void a_summary_never_tells_too_little_disk_space(void **unused)
 {
-    struct policy_load told, l = {800, .disk_known = true, .has_failed = true, .pool_cpus = 6};
+    struct policy_load told,
+        l = {800, .disk_known = true, .has_failed = true, .pool_cpus = 6, .is_outdated = true};
     uint8_t b[POLICY_SUMMARY];
     (void)unused;
 
@@ -139,7 +140,7 @@ static void a_summary_never_tells_too_little_disk_space(void **unused)
         int len = policy_summary_encode(&l, b, sizeof b);
 
         assert_int_equal(policy_summary_decode(&told, b, (size_t)len), 0);
-        assert_true(told.disk_known && told.has_failed && told.pool_cpus == 6);
+        assert_true(told.disk_known && told.has_failed && told.pool_cpus == 6 && told.is_outdated);
         assert_in_range(told.disk_free_kb, l.disk_free_kb, l.disk_free_kb + l.disk_free_kb / 10);
     }
 }
