@@ -243,6 +243,11 @@ static int in_time(vi_time from, vi_time to, vi_time wall)
     return 0;
 }
 
+int cert_delegation_in_time(const struct cert_delegation *d, vi_time wall)
+{
+    return in_time(d->not_before, d->not_after, wall);
+}
+
 int cert_delegation_verify(const struct cert_delegation *d, const char *domain,
                            const uint8_t authority[CERT_KEY], vi_time wall)
 {
@@ -251,7 +256,7 @@ int cert_delegation_verify(const struct cert_delegation *d, const char *domain,
 
     if (!len || crypto_sign_verify_detached(d->sig, text, len, authority))
         return VI_EAUTH;
-    return in_time(d->not_before, d->not_after, wall);
+    return cert_delegation_in_time(d, wall);
 }
 
 /* Checks the signature and the delegation below it. The caller checks the certificate's own

@@ -113,5 +113,7 @@ int cert_delegation_decode(struct cert_delegation *d, const uint8_t *data, size_
 int cert_verify(const struct cert *c, const uint8_t authority[CERT_KEY], vi_time wall);
 int cert_delegation_verify(const struct cert_delegation *d, const char *domain,
                            const uint8_t authority[CERT_KEY], vi_time wall);
+/* Checks only its dates. Returns 0 or VI_EEXPIRED. */
+int cert_delegation_in_time(const struct cert_delegation *d, vi_time wall);
 
 #endif

@@ -65,9 +65,12 @@ uint32_t keyring_caps(const struct keyring *k, const uint8_t ed[CERT_KEY], vi_ti
 {
     const struct delegation *d = find_delegation(k, ed);
     const uint8_t *authority = d ? trusted(k, &d->authority) : NULL;
-    if (!authority || blocklist_has_key(&k->revoked, ed) || delegation_verify(d, authority, wall))
+    if (!authority || blocklist_has_key(&k->revoked, ed))
         return 0;
-    return d->d.caps & CERT_CAPS_KNOWN;
+
+    int err = d->is_verified ? cert_delegation_in_time(&d->d, wall)
+                             : delegation_verify(d, authority, wall);
+    return err ? 0 : d->d.caps & CERT_CAPS_KNOWN;
 }
 
 bool keyring_env_withdrawn(const struct keyring *k, const uint8_t ed[CERT_KEY])
@@ -302,7 +305,14 @@ static int take_delegation(struct keyring *k, const struct delegation *d)
         return VI_EEXIST;
     if (!have && k->n_delegations == DELEGATIONS_MAX)
         return VI_EFULL;
-    *(have ? have : &k->delegations[k->n_delegations++]) = *d;
+
+    /* Rights are asked for all the time, so the signature is checked now. At a start, the
+     * authority may only become known by a rollover that follows. */
+    const uint8_t *authority = trusted(k, &d->authority);
+    struct delegation *kept = have ? have : &k->delegations[k->n_delegations++];
+
+    *kept = *d;
+    kept->is_verified = authority && !delegation_verify(d, authority, d->d.not_before);
     return 0;
 }
 

@@ -61,6 +61,7 @@ struct delegation {
     char domain[CERT_NAME_MAX + 1];
     struct vi_id authority;
     struct cert_delegation d; /* caps is 0 if all rights were taken back */
+    bool is_verified;         /* only in a keyring, which has checked its signature */
 };
 int delegation_encode(const struct delegation *d, uint8_t *out, size_t cap, size_t *len);
 int delegation_decode(struct delegation *d, const uint8_t *data, size_t len);
