@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
 """Hosts change one environment before they have heard of each other, and no change is lost."""
 import base64
+import os
+import signal
 import struct
 
 from harness import main, test
 from lab import Lab, wait_for
+from mortal import kill
 
 lab = Lab(hosts=2)
 h1, h2 = lab.hosts
@@ -75,6 +78,18 @@ def across_restarts():
 
     all_have("web", owner="ada", max_vcpus=2, max_guests=8, witnesses=5, rules=["spread", "together"])
     all_have("same", owner=None, priority=50)
+
+
+@test
+def records_that_come_with_their_definition():
+    """A host that reads them at one time takes them all, and needn't hear them again."""
+    os.kill(daemon := h2.pid_of("peer-child"), signal.SIGSTOP)
+    try:
+        change(h1, "create batch", "priority batch --run-time 1h")
+        kill(h1)
+    finally:
+        os.kill(daemon, signal.SIGCONT)
+    wait_for("it has the run time", lambda: h2.json("env", "show", "batch")["run_time_s"] == 3600)
 
 
 main()

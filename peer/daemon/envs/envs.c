@@ -263,6 +263,10 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
         envs_list_came(d, &r);
         return;
     }
+    if (envs_is_orphaned(d, &r)) { /* it comes again, once this host can use the definition */
+        gossip_record_drop(d->gossip, (uint8_t)kind, key);
+        return;
+    }
     envs_changes_record(d, &r);
     if (kind == ENV_RECORD_GRANT)
         envs_grant_came(d, &r);

@@ -54,18 +54,30 @@ bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct
            d->envs->hooks->foreign.has_room_for(d, g, &e);
 }
 
+/* Returns false if the environment is unknown. A new one's other records come right behind its
+ * definition, which the gossip may have accepted without having handed it over yet. */
+static bool find_definition(struct daemon *d, const struct vi_id *env, struct env_definition *out)
+{
+    const struct env *e = envs_by_id(d, env);
+    struct gossip_record r;
+
+    if (e)
+        *out = e->def;
+    return e || (gossip_record_get(d->gossip, ENV_RECORD_DEFINITION, env, &r) &&
+                 !env_definition_decode(out, r.bytes, r.len) && !out->removed &&
+                 !strcmp(out->home, d->me.cert.domain));
+}
+
 /* Is the record signed by its origin, and may that host define the environment? The definition must
  * be known before. */
 static bool signed_like_definition(struct daemon *d, const struct vi_id *env, const uint8_t *cert,
                                    unsigned cert_len, const struct gossip_record *in)
 {
     static struct env_definition def;
-    const struct env *e = envs_by_id(d, env);
     struct cert c;
-    if (!e)
+    if (!find_definition(d, env, &def))
         return false;
 
-    def = e->def;
     memcpy(def.cert, cert, sizeof def.cert);
     def.cert_len = cert_len;
     if (!(!strcmp(def.home, d->me.cert.domain) ? keyring_reads(d->keyring, cert, cert_len, &c)
