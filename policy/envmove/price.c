@@ -65,7 +65,8 @@ struct envmove_price envmove_price(const struct envmove_config *cfg, const struc
     double guests = fmax(l->guests, 1);
     double at_once = fmin(guests, envmove_at_once(cfg, cfg->bandwidth_kbps, l->busy_pct > 0));
     double turns = ceil(guests / at_once), stream_kb_s = cfg->bandwidth_kbps / at_once;
-    struct copy_cost again = copy_cost(l->busy_pct / guests, stream_kb_s);
+    struct copy_cost again =
+        copy_cost_on_link(l->busy_pct / guests, stream_kb_s, cfg->bandwidth_kbps);
     double once_s = (double)l->size_kb / guests / cfg->bandwidth_kbps;
     double memory_s = (double)l->memory_kb / guests / cfg->bandwidth_kbps;
     double each_s = once_s + memory_s * (again.times - 1);

@@ -542,9 +542,26 @@ static void test_a_guest_that_stays_frees_its_room(void **state)
     assert_false(frees_its_room(ENVMOVE_WAITS));
 }
 
+/* Four busy vCPUs are assumed to change 100 MiB a second. */
+static void test_a_link_that_barely_carries_the_changes_never_converges(void **unused)
+{
+    const uint64_t kb = 1200 * 1024;
+    const struct envmove_load job = {
+        .guests = 1, .memory_kb = kb, .size_kb = kb, .pct = 400, .busy_pct = 400, .served = 1};
+    struct envmove_config cfg;
+    (void)unused;
+
+    envmove_config_init(&cfg);
+    cfg.bandwidth_kbps = 120 * 1024;
+    assert_float_equal(envmove_price(&cfg, &job).copy_s, 6 * 10, 0.01);
+    cfg.bandwidth_kbps = 200 * 1024;
+    assert_true(envmove_price(&cfg, &job).copy_s < 2 * 6);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_link_that_barely_carries_the_changes_never_converges),
         cmocka_unit_test_setup_teardown(test_the_short_ones_are_looked_at, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_one_that_moved_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_few_environments_move_here_at_a_time, set_up,
