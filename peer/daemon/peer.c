@@ -44,6 +44,7 @@
 
 #define LAG_WORTH_SAYING (200 * VI_MSEC) /* the gossip makes allowances for a longer delay */
 #define GOODBYE_MOST     (2 * VI_SEC) /* the process ends then, even if nobody heard its good-bye */
+#define STOPPING_REST    (5 * VI_MSEC)
 #define TRIM_EVERY       (10 * VI_SEC)
 
 struct peer {
@@ -190,6 +191,8 @@ static void on_prepare(uv_prepare_t *h)
     give_memory_back(p, daemon_now());
     now = daemon_now();
     next = earliest(p->d);
+    if (p->d->stopping && next <= now) /* nothing serves most deadlines any more */
+        next = now + STOPPING_REST;
     /* A deadline that has passed already is no delay of the loop. */
     p->wake_at = next > now ? next : now;
     uv_update_time(&p->d->loop);
