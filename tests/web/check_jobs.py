@@ -51,6 +51,10 @@ def run(name, *words):
     compute(name)
 
 
+def watched_s(guest):
+    return next(g.get("watched_s", 0) for g in own.json("guests") if g["name"] == guest)
+
+
 def bars():
     """Each as "LANE JOB STATE"."""
     return set(browser.run("""return [...document.querySelectorAll('#turns i')]
@@ -175,6 +179,8 @@ def a_job_that_waits_in_vain_is_a_warning():
     bridge = own.json("env", "create", "office")["bridge"]
     lab.guest(own, "busy", bridge=bridge, vcpus=2, cpu=200, movable="no")
     wait_for("its load is known", lambda: max(m.get("cpu_demand_pct", 0) for m in representative.json("members")) > 150)
+    known_at = watched_s("busy")  # the queue reads the hosts' loads anew once a second
+    wait_for("the queue knows it", lambda: watched_s("busy") > known_at + 2)
     begin(*creation("wide", "1h"))
     browser.shows("#issues", "wide waits with no end in sight")
     assert "All is well" not in browser.text("#issues")
