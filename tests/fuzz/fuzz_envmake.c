@@ -142,6 +142,18 @@ static int provision_wire_check(const uint8_t *data, size_t len)
 }
 
 /* Pieces with their length before them, each to what its first byte says. */
+static vi_time wall(void *arg)
+{
+    (void)arg;
+    return 1000 * VI_HOUR;
+}
+
+static void wish(void *arg, const struct vi_id *env, const struct turn_request *r,
+                 const char *domain)
+{
+    (void)arg, (void)env, (void)r, (void)domain;
+}
+
 static void feed(struct provision *m, struct keeper *k, const uint8_t *data, size_t size)
 {
     static const struct vi_id from = {.b = {2}}, boot = {.b = {9}}, env = {.b = {5}},
@@ -205,6 +217,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                            .env_open = yes,
                                            .can_take = can_take,
                                            .candidates = candidates,
+                                           .wall = wall,
+                                           .wish = wish,
                                            .hosts = hosts}};
     struct provision *m = provision_new(&c);
     uint8_t *exact = malloc(size ? size : 1);

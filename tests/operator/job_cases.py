@@ -317,6 +317,26 @@ def a_deputy_that_restarts_lets_no_start_run_twice(world):
 
 
 @case
+def a_deputy_that_crashes_during_a_start_ends_it(world):
+    clerk = lose_the_host_of_a_waiting_start(world)
+    clock.sleep(120)
+    Command(world.home[0], "env stop other")
+    wait_for("a node starts", lambda: any(name.startswith("e-") for name in nodes(world)), every=0.005)
+    for host in world.home[:2]:  # one of them is the deputy
+        host.kill_daemon()
+    for host in world.home[:2]:
+        bring_back(host)
+
+    await_states(world, {"e[1-4]": "running"})
+    for name in nodes(world):
+        host_of(world, name).sim(f"shutdown {name}")
+    await_states(world, {})
+    bring_back(clerk)
+    clock.sleep(120)
+    assert not nodes(world) and not rows(world)
+
+
+@case
 def a_start_that_is_repeated_while_its_host_is_away_has_its_turn(world):
     clerk = prepare(world, nodes=4)
     must(world, clerk, "env priority e --run-time 9h")

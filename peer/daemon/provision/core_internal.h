@@ -573,6 +573,11 @@ void provision_deposit_answered(struct provision *m, vi_time now, struct provisi
                                 const struct provision_answer *a);
 void provision_deposit_asked(struct provision *m, vi_time now, const struct vi_id *from,
                              const struct provision_question *q, struct provision_answer *a);
+/* Returns whether the job is the copy of an absent host's order. */
+bool provision_is_taken_over(struct provision *m, const struct provision_job *j);
+/* Notes that a START's nodes are about to run, so that no other host repeats it whatever follows.
+ */
+void provision_note_start(struct provision *m, const struct provision_job *j);
 /* Notes how a job has ended, for the host from which it may have been taken over. */
 void provision_note_outcome(struct provision *m, const struct provision_job *j);
 /* Takes the environment's jobs of absent hosts over at once, so that a stop finds them. */

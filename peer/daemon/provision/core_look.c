@@ -360,6 +360,8 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
     else if (j->kind != PROVISION_START || provision_may_start(m, now, j)) {
         if (!j->err)
             j->why[0] = 0;
+        if (j->kind == PROVISION_START)
+            provision_note_start(m, j);
         j->phase = JOB_SETTING;
         j->wave = 0;
         j->wave_since = j->asked_since ? j->asked_since : now;

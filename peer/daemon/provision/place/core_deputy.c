@@ -30,6 +30,7 @@ struct provision_deposit {
     vi_time heard_at, lapses_at;
     vi_time present_at; /* when its asker was last known to be there */
     bool is_taken;
+    vi_time taken_wall;           /* so that a restart doesn't prolong its life */
     enum provision_state outcome; /* of the copy, as its asker is told; else GUEST_NONE */
     size_t len;
     uint8_t record[PROVISION_DESCRIPTION];
@@ -40,6 +41,7 @@ static const struct codec taken_codec = CODEC(provision_deposit, PROVISION_RECOR
     F_VERSION(1),
     F_BYTES(provision_deposit, asker),
     F_UINT(provision_deposit, outcome, GUEST_COPYING),
+    F_CLAMPED(provision_deposit, taken_wall, INT64_MAX / 4),
     F_LATER));
 /* clang-format on */
 
@@ -247,8 +249,9 @@ int provision_load_taken(struct provision *m, vi_time now, const struct vi_id *c
     if (codec_decode(&taken_codec, &x, data, len))
         return VI_EPROTO;
 
+    const vi_time age = m->cfg.hooks.wall(m->cfg.hooks.arg) - x.taken_wall;
     x.copy = *copy;
-    x.heard_at = now;
+    x.heard_at = now - (age > 0 ? age : 0);
     x.is_taken = true;
     return add(m, &x) ? 0 : VI_ENOMEM;
 }
@@ -284,21 +287,38 @@ void provision_deposit_asked(struct provision *m, vi_time now, const struct vi_i
     x->lapses_at = now + RENEWALS_MISSED * interval_for(count_deposits_of(m, from));
 }
 
-void provision_note_outcome(struct provision *m, const struct provision_job *j)
+bool provision_is_taken_over(struct provision *m, const struct provision_job *j)
+{
+    return *link_to(m, &j->id) != NULL;
+}
+
+static void set_outcome(struct provision *m, const struct provision_job *j,
+                        enum provision_state outcome)
 {
     struct provision_deposit *x = *link_to(m, &j->id);
-
-    /* After any other failure, the order's own host may have better luck. */
-    if (!x || !x->is_taken || (j->err && j->err != VI_ECANCELED))
+    if (!x || !x->is_taken || x->outcome == outcome)
         return;
 
-    x->outcome = j->err ? GUEST_STOPPED : GUEST_COMMITTED;
+    x->outcome = outcome;
     store_taken(m, x);
+}
+
+void provision_note_start(struct provision *m, const struct provision_job *j)
+{
+    set_outcome(m, j, GUEST_COMMITTED);
+}
+
+/* After any other failure, the order's own host may have better luck. */
+void provision_note_outcome(struct provision *m, const struct provision_job *j)
+{
+    if (!j->err || j->err == VI_ECANCELED)
+        set_outcome(m, j, j->err ? GUEST_STOPPED : GUEST_COMMITTED);
 }
 
 static void take_over(struct provision *m, vi_time now, struct provision_deposit *x)
 {
     x->is_taken = true;
+    x->taken_wall = m->cfg.hooks.wall(m->cfg.hooks.arg);
     store_taken(m, x);
     if (provision_load(m, now, PROVISION_RECORD_JOB, &x->copy, x->record, x->len))
         return;

@@ -193,7 +193,9 @@ static void stop_waiting(struct provision *m, vi_time now, struct provision_job 
     if (j->kind == PROVISION_MAKE) {
         provision_job_anew(now, j);
     } else {
-        provision_job_forget(m, j); /* from here on, a restart repeats the order */
+        /* From here on, the order's operation repeats it after a restart. A deputy has none. */
+        if (!provision_is_taken_over(m, j))
+            provision_job_forget(m, j);
         provision_order_look(now, j);
         j->away.retries = false;
     }
