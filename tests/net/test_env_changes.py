@@ -85,11 +85,11 @@ def records_that_come_with_their_definition():
     """A host that reads them at one time takes them all, and needn't hear them again."""
     os.kill(daemon := h2.pid_of("peer-child"), signal.SIGSTOP)
     try:
-        change(h1, "create batch", "priority batch --run-time 1h")
+        change(h1, "create batch", "priority batch --run-time 1h", "protect batch --witnesses 5")
         kill(h1)
     finally:
         os.kill(daemon, signal.SIGCONT)
-    wait_for("it has the run time", lambda: h2.json("env", "show", "batch")["run_time_s"] == 3600)
+    wait_for("it has both", lambda: settings(h2, "batch").items() >= {"run_time_s": 3600, "witnesses": 5}.items())
 
 
 main()

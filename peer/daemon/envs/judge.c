@@ -63,9 +63,11 @@ static bool find_definition(struct daemon *d, const struct vi_id *env, struct en
 
     if (e)
         *out = e->def;
-    return e || (gossip_record_get(d->gossip, ENV_RECORD_DEFINITION, env, &r) &&
-                 !env_definition_decode(out, r.bytes, r.len) && !out->removed &&
-                 !strcmp(out->home, d->me.cert.domain));
+    if (e || d->envs->ignores) /* a definition that this host can't use stays in the gossip */
+        return e != NULL;
+
+    return gossip_record_get(d->gossip, ENV_RECORD_DEFINITION, env, &r) &&
+           !env_definition_decode(out, r.bytes, r.len) && !out->removed;
 }
 
 /* Is the record signed by its origin, and may that host define the environment? The definition must
@@ -148,12 +150,11 @@ bool envs_is_orphaned(struct daemon *d, const struct gossip_record *r)
 static bool good_protection(struct daemon *d, const struct gossip_record *in)
 {
     struct env_protection_record p;
-    const struct env *e =
-        env_protection_decode(&p, in->bytes, in->len) ? NULL : envs_by_id(d, &p.env);
+    struct env_definition def;
     struct vi_id its;
     struct cert c;
-    if (!e || strcmp(e->def.home, d->me.cert.domain) ||
-        !keyring_reads(d->keyring, p.cert, p.cert_len, &c))
+    if (env_protection_decode(&p, in->bytes, in->len) || !find_definition(d, &p.env, &def) ||
+        strcmp(def.home, d->me.cert.domain) || !keyring_reads(d->keyring, p.cert, p.cert_len, &c))
         return false;
     env_protection_key(&its, &p.env);
     return vi_id_equal(&its, &in->key) && identity_is_key_of(c.ed, &in->origin) &&
