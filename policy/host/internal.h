@@ -338,6 +338,7 @@ struct policy {
     vi_time hurried_from; /* when the next one is due that policy_hurry() has put off; 0: none */
     vi_time room_at;      /* the latest figures of the room here */
     vi_time read_at;      /* when the snapshot's counters were read; 0: now */
+    bool is_hurried;      /* the next evaluation must count the free memory */
     unsigned glances;     /* how many glances (glance.c) are left until the next full evaluation */
     /* A bit for each look, the latest in bit 0: did guests want more CPU than the host has? */
     uint32_t cpu_short;

@@ -110,6 +110,8 @@ vi_time policy_deadline(const struct policy *p)
 void policy_hurry(struct policy *p, vi_time now)
 {
     vi_time soon = p->room_at && now < p->room_at + VI_SEC ? p->room_at + VI_SEC : now;
+
+    p->is_hurried = true;
     if (p->next <= soon)
         return;
     if (p->evaluated_at && !p->hurried_from)
@@ -318,8 +320,8 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     const struct policy_snapshot *s = &ev->snapshot;
     bool glance = p->glances > 0 && now - p->evaluated_at < p->cfg.period;
     vi_time from = p->hurried_from;
-    bool seeking = p->seeking;
-    p->seeking = false;
+    bool seeking = p->seeking, is_hurried = p->is_hurried;
+    p->seeking = p->is_hurried = false;
     p->hurried_from = 0;
     p->room_at = now;
     p->load.arrivals = s->arrivals;
@@ -338,9 +340,11 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     p->load.yield_pct = (uint32_t)fmax(1, round(100 * p->cfg.smt_yield));
     p->load.node_cores = s->node_cores;
     p->load.node_free_kb = s->node_free_kb;
-    if (now < from) {
+    if (now < from || (glance && is_hurried)) { /* a glance itself counts no memory */
         take_newcomers(p, now, s);
         policy_count_room(p, now, s);
+    }
+    if (now < from) {
         capacity_count_dormant(p, now, s);
         p->next = from;
         if (p->load.draining)

@@ -78,6 +78,19 @@ static void test_looks_again_soon(void **unused)
     assert_int_equal(next_look(), PERIOD);
 }
 
+static void test_a_hurried_glance_counts_memory(void **unused)
+{
+    (void)unused;
+    want(4, 90);
+    (void)next_look();
+    const uint64_t free_kb = policy_own_load(h.p)->free_kb;
+
+    h.s.dom0_kb += 100 * PH_MIB;
+    policy_hurry(h.p, h.now);
+    assert_int_equal(next_look(), VI_SEC);
+    assert_int_equal(policy_own_load(h.p)->free_kb, free_kb - 100 * PH_MIB);
+}
+
 static void test_a_flare_moves_nobody(void **unused)
 {
     (void)unused;
@@ -184,6 +197,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_very_short, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_looks_again_soon, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_hurried_glance_counts_memory, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_flare_moves_nobody, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_bit_short_takes_its_time, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_several_leave_at_once, set_up, tear_down),
