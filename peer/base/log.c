@@ -61,7 +61,7 @@ void vi_log_sink(void (*sink)(void *arg, enum vi_level l, const char *area, cons
 void vi_log(enum vi_level l, const char *area, const char *fmt, ...)
 {
     static const char *const words[] = {"error: ", "warning: ", "", ""};
-    char text[1024], line[1100];
+    char text[1024], line[1100]; /* a longer text is cut */
     VI_FORMAT_ARGUMENTS(text, sizeof text, fmt);
     /* keeps each event in one line, even if a peer's name has control characters */
     for (char *p = text; *p; p++)
