@@ -300,7 +300,9 @@ COUNTERS = (".counters.", ".datapath.counters.")  # only those that aren't 0 are
 BY_KIND = (".records[].numbers.",)  # the hosts' loads decide which kinds there are; check_domain_upgrade.py compares them
 # Both hosts end the federation at once, so either may miss the last copy of the other's usage, and then says so.
 # A short grant may fall between two counts.
-BY_TIMING = {"unfederate": (".warnings",), "usage": (".missing[]", ".usage[].owner")}
+# The rivals overload the first host for longer, so only its policy may come to decide about the other guest.
+BY_TIMING = {"unfederate": (".warnings",), "usage": (".missing[]", ".usage[].owner"), "explain": (".decisions[]",),
+             "events": ("[].numbers.",)}
 calls = [line.split() for line in CALLS.split("\n") if line]
 COMMANDS = re.findall(r"^    '([a-z -]+)'\) args=", run(RELEASED, "manual", "bash-completion").stdout, re.M)
 NEED_YES = ("env remove", "image remove", "guest remove", "guest forget", "guest restore --replace", "guest snapshot --remove",
