@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 from harness import main, needs, test
-from lab import Lab, wait_for
+from lab import Lab, call, wait_for
 from mortal import guests_of, kill, running_on
 from replicas import refused, violin
 
@@ -130,6 +130,21 @@ def only_they_fail_over():
     assert changes("env unprotect office") and changes("env protect office --disks")
     assert "protect_without" not in h1.json("env", "show", "office")
     h1.order("env", "unprotect", "office")
+
+
+@test
+@needs()
+def a_rehearsal_spares_a_guest_that_was_just_left_out():
+    """its protection takes a moment to end"""
+    make("drill", "kept", "spared")
+    h1.order(*"env protect drill --disks --wait".split())
+    call(h1.socket, "env.protect", {"name": "drill", "disks": 1, "only": ["kept"]})
+    rehearsal = call(h1.socket, "env.rehearse", {"name": "drill"})
+    assert [guest["name"] for guest in rehearsal["guests"]] == ["kept"], rehearsal
+
+    wait_for("a standby starts it", lambda: "kept" in running_on(h2) | running_on(h3), 240)
+    assert "spared" in running_on(h1)
+    h1.order("env", "unprotect", "drill")
 
 
 def states(host=h2):

@@ -44,53 +44,61 @@ static bool rescue_disks(struct daemon *d, const struct survive_view *v)
     return true;
 }
 
-/* Returns for how many of the environment's guests the core has taken the event. */
-static int order_each(struct daemon *d, const struct vi_id *env, enum survive_event_kind kind,
-                      const char *done)
+static void record_order(struct daemon *d, const struct vi_id *guest, const char *done)
 {
-    struct survive_view v;
-    unsigned pos = 0;
-    int n = 0;
+    const char *name = protected_name(d, guest);
 
-    while (survive_next(d->survive, &pos, &v)) {
-        struct survive_event ev = {.kind = kind, .id = v.entry->guest};
-        const char *name = protected_name(d, &ev.id);
-        if (!vi_id_equal(&v.entry->env, env) ||
-            (kind == SURVIVE_EV_RELEASE && rescue_disks(d, &v)) || protect_step(d, &ev) ||
-            !protect_owns(&v))
-            continue;
-        daemon_history(d, daemon_event(d, EVENT_OF_PROTECT, name, "%s %s", name, done));
-        n++;
-    }
-    return n;
+    daemon_history(d, daemon_event(d, EVENT_OF_PROTECT, name, "%s %s", name, done));
+}
+
+static bool next_to_rehearse(struct daemon *d, const struct vi_id *env, unsigned *pos,
+                             struct protect_report *out)
+{
+    while (protect_report_next(d, pos, out))
+        if (vi_id_equal(&out->env, env) && protect_rehearses(out))
+            return true;
+    return false;
 }
 
 int protect_rehearse(struct daemon *d, const struct vi_id *env, char why[PROTECT_WHY])
 {
     struct protect_report r;
-    unsigned pos = 0;
+    int n = 0;
 
-    while (protect_report_next(d, &pos, &r))
-        if (vi_id_equal(&r.env, env) && !r.off && (!r.holds || host_is_moving(d, &r.guest)))
+    for (unsigned pos = 0; next_to_rehearse(d, env, &pos, &r);)
+        if (!r.holds || host_is_moving(d, &r.guest))
             return vi_fail(VI_ESTATE, why, PROTECT_WHY, "%.40s isn't ready for it: %.170s", r.name,
                            r.holds ? "it is migrating" : r.missing);
 
-    return order_each(d, env, SURVIVE_EV_REHEARSE,
-                      "is left to its standby: an operator rehearses the death of this host");
+    for (unsigned pos = 0; next_to_rehearse(d, env, &pos, &r);) {
+        if (protect_step(d, &(struct survive_event){.kind = SURVIVE_EV_REHEARSE, .id = r.guest}))
+            continue;
+        record_order(d, &r.guest,
+                     "is left to its standby: an operator rehearses the death of this host");
+        n++;
+    }
+    return n;
 }
 
 int protect_release(struct daemon *d, const struct vi_id *env, char why[PROTECT_WHY])
 {
     struct survive_view v;
-    unsigned pos = 0;
+    int n = 0;
 
-    while (survive_next(d->survive, &pos, &v))
+    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);)
         if (protect_owns(&v) && vi_id_equal(&v.entry->env, env) &&
             !vi_id_equal(&v.entry->owner.host, &d->me.id))
             return vi_fail(VI_ESTATE, why, PROTECT_WHY, "a witness says that %s has taken %s over",
                            net_member_name(d, &v.entry->owner.host),
                            protected_name(d, &v.entry->guest));
 
-    return order_each(d, env, SURVIVE_EV_RELEASE,
-                      "may run without its witnesses, by an operator's order");
+    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
+        struct survive_event ev = {.kind = SURVIVE_EV_RELEASE, .id = v.entry->guest};
+        if (!vi_id_equal(&v.entry->env, env) || rescue_disks(d, &v) || protect_step(d, &ev) ||
+            !protect_owns(&v))
+            continue;
+        record_order(d, &ev.id, "may run without its witnesses, by an operator's order");
+        n++;
+    }
+    return n;
 }

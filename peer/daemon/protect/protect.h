@@ -60,6 +60,7 @@ struct protect_report {
     char name[HV_NAME_MAX];
     bool holds;                /* it would run elsewhere if this host died now */
     bool off;                  /* then it would wait for an order; only this host knows that */
+    bool ends;                 /* it is no longer to be protected; only this host knows that */
     bool no_room;              /* it wouldn't, because no host has room or may take it */
     vi_time lasting;           /* for how long `holds` has been as it is */
     vi_time wait;              /* from this host's death until the guest is started elsewhere */
@@ -68,6 +69,11 @@ struct protect_report {
     struct vi_id witness[SURVIVE_VOTERS], standby[SURVIVE_STANDBYS];
     unsigned answering; /* mask of `witness` */
 };
+/* A rehearsal costs a guest its memory, so it spares one whose protection is only being ended. */
+static inline bool protect_rehearses(const struct protect_report *r)
+{
+    return !r->off && !r->ends;
+}
 /* Goes through this host's guests that should be protected, or still are. *pos begins at 0. */
 bool protect_report_next(struct daemon *d, unsigned *pos, struct protect_report *out);
 

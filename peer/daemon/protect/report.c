@@ -105,6 +105,9 @@ static void report_replica(struct daemon *d, const struct survive_view *v,
                                    .n_witnesses = e->n_voters,
                                    .answering = v->answering};
     snprintf(out->name, sizeof out->name, "%s", protected_name(d, &e->guest));
+    const struct env *env = envs_by_id(d, &out->env);
+    out->ends = env && !env_protects(&env->protection, &e->guest, out->name);
+
     for (unsigned i = 0; i < e->n_voters; i++)
         out->witness[i] = e->voter[i].host;
 

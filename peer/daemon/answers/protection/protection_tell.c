@@ -56,7 +56,7 @@ static void add_reported(struct daemon *d, struct protection_page *p,
     struct protect_report r;
     for (unsigned pos = 0; protect_report_next(d, &pos, &r);) {
         struct protection_guest g = protection_own(d, &r);
-        if (!r.off || q->ask != PROTECTION_REHEARSE)
+        if (q->ask != PROTECTION_REHEARSE || protect_rehearses(&r))
             add(p, q, &g);
     }
 }
