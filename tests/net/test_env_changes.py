@@ -6,7 +6,7 @@ import signal
 import struct
 
 from harness import main, test
-from lab import Lab, wait_for
+from lab import Lab, call, wait_for
 from mortal import kill
 
 lab = Lab(hosts=2)
@@ -80,16 +80,26 @@ def across_restarts():
     all_have("same", owner=None, priority=50)
 
 
+def leave_unread_records(name):
+    """host1 sends host2 an environment's records, and dies before host2 reads them. False: the commands were so slow that
+    host1 has taken host2 for dead, and has kept some."""
+    lab.wait_members(2)
+    os.kill(daemon := h2.pid_of("peer-child"), signal.SIGSTOP)
+    try:
+        change(h1, f"create {name}", f"protect {name} --witnesses 5", f"priority {name} --run-time 1h")
+        if any(member["state"] == "dead" for member in call(h1.socket, "members", {})):
+            return False
+        kill(h1)
+        return True
+    finally:
+        os.kill(daemon, signal.SIGCONT)
+
+
 @test
 def records_that_come_with_their_definition():
     """A host that reads them at one time takes them all, and needn't hear them again."""
-    os.kill(daemon := h2.pid_of("peer-child"), signal.SIGSTOP)
-    try:
-        change(h1, "create batch", "priority batch --run-time 1h", "protect batch --witnesses 5")
-        kill(h1)
-    finally:
-        os.kill(daemon, signal.SIGCONT)
-    wait_for("it has both", lambda: settings(h2, "batch").items() >= {"run_time_s": 3600, "witnesses": 5}.items())
+    name = next(name for name in (f"batch{n}" for n in range(20)) if leave_unread_records(name))
+    wait_for("it has both", lambda: settings(h2, name).items() >= {"run_time_s": 3600, "witnesses": 5}.items())
 
 
 main()
