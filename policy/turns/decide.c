@@ -49,11 +49,12 @@ static void prepare_hosts(struct turn_book *b)
     memset(b->most_nodes, -1, sizeof b->most_nodes);
     memset(b->most_alone, -1, sizeof b->most_alone);
     b->n_reserved = b->n_reserved_holds = b->n_stuck = b->n_searches = 0;
+    b->n_listed_ahead = b->holds_ahead.n = 0;
     b->has_reserved_hosts = false;
     b->wakes = (struct turn_waking){0};
 
     for (struct turn_host *h = b->host; h < b->host + b->n_hosts; h++) {
-        h->ahead = h->behind = h->lenders = 0;
+        h->ahead = h->behind = h->lenders = h->parked_ahead = 0;
         h->awaited_kb = h->freeing_kb = 0;
         h->free_kb = (int64_t)h->is.kb;
         h->has_newcomer = false;

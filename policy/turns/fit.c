@@ -82,7 +82,7 @@ static struct offer within_reservation(const struct turn_job *j, const struct tu
 static struct offer offer_beside(const struct turn_job *j, const struct turn_host *h, int taken)
 {
     struct offer o = {cpus_beside(j, h, taken + h->spared), free_kb_for(j, h)};
-    if (!h->is.takes_nodes || h->is_avoided)
+    if (o.cpus <= 0 || !h->is.takes_nodes || h->is_avoided)
         return (struct offer){0};
 
     o = within_reservation(j, h, o);
@@ -156,7 +156,7 @@ static int free_cpus(const struct turn_job *j, const struct turn_host *h)
 static bool is_better(const struct turn_job *j, offer_fn *offer, unsigned left,
                       const struct turn_host *a, const struct turn_host *b)
 {
-    uint64_t on_a = vi_lesser(seats(j, a, offer), left), on_b = vi_lesser(seats(j, b, offer), left);
+    uint64_t on_a = vi_lesser(a->seats, left), on_b = vi_lesser(b->seats, left);
     int needs = (int)(on_a * j->shape.node_vcpus);
     int spare_a = free_cpus(j, a) - a->spared - needs,
         spare_b = free_cpus(j, b) - b->spared - needs;
@@ -178,11 +178,27 @@ static bool is_better(const struct turn_job *j, offer_fn *offer, unsigned left,
 
 static bool is_as_fast(const struct turn_host *h, uint32_t speed)
 {
-    return !speed || served_speed(h->is.speed, speed) >= 1;
+    return !speed || h->is.speed == speed || served_speed(h->is.speed, speed) >= 1;
+}
+
+/* Lists the hosts that have seats as the book's `candidate`s, and returns their number. */
+static unsigned list_candidates(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
+{
+    struct turn_host *h;
+    unsigned n = 0;
+
+    EACH_BOOKED_HOST(b, h)
+    {
+        h->picks = 0;
+        h->seats = seats(j, h, offer);
+        if (h->seats)
+            b->candidate[n++] = h;
+    }
+    return n;
 }
 
 /* The highest speed that enough hosts have. 0: any host will do. */
-static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j, offer_fn *offer)
+static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j)
 {
     for (uint32_t speed = b->top_speed, next; speed; speed = next) {
         const struct turn_host *h;
@@ -191,7 +207,7 @@ static uint32_t best_speed(const struct turn_book *b, const struct turn_job *j, 
         next = 0;
         EACH_BOOKED_HOST(b, h)
         if (is_as_fast(h, speed))
-            add_seats(&t, seats(j, h, offer));
+            add_seats(&t, h->seats);
         else
             next = served_faster(next, h->is.speed);
         if (is_enough(j, t))
@@ -299,20 +315,20 @@ static bool pack(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
         return false;
 
     spare_threads(b, j, offer);
-    uint32_t speed = best_speed(b, j, offer);
-    EACH_BOOKED_HOST(b, h)
-    h->picks = 0;
+    const unsigned n = list_candidates(b, j, offer);
+    const uint32_t speed = best_speed(b, j);
     unsigned left = j->shape.is_pinned ? pick_pinned_hosts(j, offer) : j->shape.nodes;
     for (unsigned hosts = 1; left > 0; hosts++) {
         unsigned most = left - (unsigned)vi_excess(j->shape.least_hosts, hosts);
         struct turn_host *best = NULL;
 
-        EACH_BOOKED_HOST(b, h)
-        if (!h->picks && is_as_fast(h, speed) && seats(j, h, offer) &&
-            (!best || is_better(j, offer, most, h, best)))
-            best = h;
+        for (unsigned i = 0; i < n; i++) {
+            h = b->candidate[i];
+            if (!h->picks && is_as_fast(h, speed) && (!best || is_better(j, offer, most, h, best)))
+                best = h;
+        }
         VI_ASSERT(best);
-        best->picks = (unsigned)vi_lesser(seats(j, best, offer), most);
+        best->picks = (unsigned)vi_lesser(best->seats, most);
         left -= best->picks;
     }
     EACH_BOOKED_HOST(b, h)

@@ -81,6 +81,7 @@ struct turn_host {
     /* Within a decision. CPUs of jobs that come before the present one, and that run after it. */
     int ahead, behind;
     int lenders;        /* the part of `ahead` whose jobs don't yield */
+    int parked_ahead;   /* CPUs that parked jobs before the present one will take */
     int promised;       /* CPUs that are left of the share of the present job's home */
     int64_t awaited_kb; /* memory that a waiting job needs, so jobs that yield don't get it */
     int spared;         /* while a job is packed: further threads that it leaves alone */
@@ -102,6 +103,7 @@ struct turn_host {
     int released, lacking;
     unsigned own, picks; /* nodes that the job has there, and would get */
     unsigned running;    /* of `own`: those that aren't stopped */
+    unsigned seats;      /* while a job is packed: nodes that fit there */
     unsigned permitted;  /* nodes that the filter allows there, whatever is free */
 };
 
@@ -292,6 +294,12 @@ struct turn_hold {
     double until_s;
 };
 
+/* A binary heap, whose first hold ends first. Most forecasts need only the first few. */
+struct turn_holds {
+    unsigned n;
+    struct turn_hold at[TURN_HOLDS];
+};
+
 /* An owner's, or an environment's, recent use of the domain. */
 struct turn_account {
     bool used;
@@ -310,6 +318,7 @@ struct turn_book {
     struct turn_job *order[TURN_JOBS], *by_slot[TURN_JOBS];
     unsigned n_slots; /* no later one was ever used */
     struct id_index jobs;
+    bool has_serials; /* otherwise no environment has several jobs */
 
     unsigned n_hosts; /* places that were ever used */
     struct turn_host host[TURN_HOSTS];
@@ -327,8 +336,11 @@ struct turn_book {
     unsigned n_searches; /* for jobs to save */
     bool has_reserved_hosts;
     struct turn_waking wakes;
-    struct turn_hold reserved[TURN_RESERVED * TURN_NODES], hold[TURN_HOLDS];
+    struct turn_hold reserved[TURN_RESERVED * TURN_NODES];
+    unsigned n_listed_ahead; /* jobs, in `holds_ahead` and the hosts' `parked_ahead` */
+    struct turn_holds holds_ahead, holds;
     struct place_allocation allocation[TURN_HOSTS];
+    struct turn_host *candidate[TURN_HOSTS]; /* while a job is packed */
 
     unsigned n_accounts; /* places that were ever used */
     struct turn_account account[TURN_JOBS];

@@ -14,7 +14,7 @@ static bool is_sibling(const struct turn_job *j, const struct turn_job *other)
 
 bool turn_has_siblings(const struct turn_book *b, const struct turn_job *j)
 {
-    for (unsigned i = 0; i < b->n_jobs; i++)
+    for (unsigned i = 0; b->has_serials && i < b->n_jobs; i++)
         if (is_sibling(j, b->order[i]) && (b->order[i]->shape.running || b->order[i]->is_planned))
             return true;
     return false;
@@ -113,16 +113,15 @@ static enum turn_why overlap_of(const struct turn_book *b, const struct turn_job
 
 void turn_find_overlaps(struct turn_book *b)
 {
-    bool has_serials = false;
-
+    b->has_serials = false;
     for (unsigned i = 0; i < b->n_jobs; i++) {
         b->order[i]->joined_s = 0;
-        has_serials |= b->order[i]->serial != 0;
+        b->has_serials |= b->order[i]->serial != 0;
     }
     for (unsigned i = 0; i < b->n_jobs; i++) {
         struct turn_job *j = b->order[i];
         bool may_overlap =
-            has_serials && turn_job_starts_nodes(j) && j->wish.request.numbers && !has_place(j);
+            b->has_serials && turn_job_starts_nodes(j) && j->wish.request.numbers && !has_place(j);
 
         j->overlap = may_overlap ? overlap_of(b, j) : TURN_WHY_NONE;
     }

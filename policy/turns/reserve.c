@@ -7,7 +7,7 @@
 
 #include <limits.h>
 #include <math.h>
-#include <stdlib.h>
+#include <string.h>
 
 bool turn_outlasts_reservation(const struct turn_job *j, const struct turn_host *h)
 {
@@ -29,10 +29,32 @@ void turn_backfill(const struct turn_job *j, struct turn_host *h, int cpus, int6
 
 /* ---- the forecast ---- */
 
-static void add_hold(struct turn_book *b, unsigned *n, struct turn_hold hold)
+static void add_hold(struct turn_holds *heap, struct turn_hold hold)
 {
-    if (*n < TURN_HOLDS && isfinite(hold.until_s) && (hold.cpus || hold.kb))
-        b->hold[(*n)++] = hold;
+    if (heap->n == TURN_HOLDS || !isfinite(hold.until_s) || (!hold.cpus && !hold.kb))
+        return;
+
+    unsigned i = heap->n++;
+    for (; i > 0 && heap->at[(i - 1) / 2].until_s > hold.until_s; i = (i - 1) / 2)
+        heap->at[i] = heap->at[(i - 1) / 2];
+    heap->at[i] = hold;
+}
+
+static struct turn_hold take_first_hold(struct turn_holds *heap)
+{
+    VI_ASSERT(heap->n > 0);
+
+    const struct turn_hold first = heap->at[0], last = heap->at[--heap->n];
+    unsigned i = 0;
+
+    for (unsigned child; (child = 2 * i + 1) < heap->n; i = child) {
+        child += child + 1 < heap->n && heap->at[child + 1].until_s < heap->at[child].until_s;
+        if (heap->at[child].until_s >= last.until_s)
+            break;
+        heap->at[i] = heap->at[child];
+    }
+    heap->at[i] = last;
+    return first;
 }
 
 static double ends_after_s(const struct turn_job *j)
@@ -42,61 +64,70 @@ static double ends_after_s(const struct turn_job *j)
     return turn_left_s(j) + (j->has_turn ? 0 : j->until_s);
 }
 
-static void add_holds_of(struct turn_book *b, unsigned *n, const struct turn_job *j, bool is_ahead,
-                         bool may_save)
+static int64_t held_kb(const struct turn_job *j, const struct turn_spot *x, bool has_memory)
+{
+    return turn_planned_kb(j, x) + (has_memory ? (int64_t)(x->is.kb + x->is.saved_kb) : 0);
+}
+
+/* The decision has done with a job ahead, so its holds are listed once for all later forecasts. */
+static void add_holds_ahead(struct turn_book *b, const struct turn_job *j)
 {
     bool is_parked = j->shape.is_active && !j->has_turn && !j->saving.is_ordered;
-    bool has_memory = !j->saving.is_ordered || (is_ahead && j->has_turn && !j->is_planned);
-    bool gives_way = may_save && !is_ahead && !j->saving.obstacle && !j->is_planned;
+    bool has_memory = !j->saving.is_ordered || (j->has_turn && !j->is_planned);
     const struct turn_spot *x;
 
     EACH_SPOT (j, x) {
-        struct turn_hold hold = {x->host, .until_s = ends_after_s(j)};
+        int cpus = j->has_turn || is_parked ? turn_claim_at(j, x) : 0;
 
-        hold.cpus = is_ahead && (j->has_turn || is_parked) ? turn_claim_at(j, x) : 0;
-        hold.kb = turn_planned_kb(j, x) + (has_memory ? (int64_t)(x->is.kb + x->is.saved_kb) : 0);
-        if (is_parked)
-            x->host->later_cpus -= hold.cpus;
-        if (gives_way)
-            x->host->later_kb += hold.kb;
-        else
-            add_hold(b, n, hold);
+        x->host->parked_ahead += is_parked ? cpus : 0;
+        add_hold(&b->holds_ahead,
+                 (struct turn_hold){x->host, cpus, held_kb(j, x, has_memory), ends_after_s(j)});
     }
 }
 
-static int by_time(const void *a, const void *b)
+/* A job behind can be parked, so it holds only memory. */
+static void add_holds_behind(struct turn_book *b, const struct turn_job *j, bool may_save)
 {
-    const struct turn_hold *x = a, *y = b;
+    bool gives_way = may_save && !j->saving.obstacle && !j->is_planned;
+    const struct turn_spot *x;
 
-    return (x->until_s > y->until_s) - (x->until_s < y->until_s);
+    EACH_SPOT (j, x) {
+        int64_t kb = held_kb(j, x, !j->saving.is_ordered);
+
+        if (gives_way)
+            x->host->later_kb += kb;
+        else
+            add_hold(&b->holds, (struct turn_hold){x->host, .kb = kb, .until_s = ends_after_s(j)});
+    }
 }
 
-/* Sets what the hosts have for the job now, and returns the number of holds, which are sorted. */
-static unsigned list_holds(struct turn_book *b, unsigned position, bool may_save)
+/* Sets what the hosts have for the job now, and lists in `holds` what they will gain. */
+static void list_holds(struct turn_book *b, unsigned position, bool may_save)
 {
     struct turn_host *h;
-    unsigned n = 0;
+
+    VI_ASSERT(b->n_listed_ahead <= position);
+    while (b->n_listed_ahead < position)
+        add_holds_ahead(b, b->order[b->n_listed_ahead++]);
+    b->holds.n = b->holds_ahead.n;
+    memcpy(b->holds.at, b->holds_ahead.at, b->holds.n * sizeof *b->holds.at);
 
     EACH_BOOKED_HOST(b, h)
     {
-        h->later_cpus = turn_cpus_for(b->order[position], h) - h->ahead;
+        h->later_cpus = turn_cpus_for(b->order[position], h) - h->ahead - h->parked_ahead;
         h->later_kb = h->free_kb;
         if (b->decided < h->settles_at && h->former_kb > h->is.kb)
-            add_hold(b, &n,
+            add_hold(&b->holds,
                      (struct turn_hold){h, .kb = (int64_t)(h->former_kb - h->is.kb),
                                         .until_s = (double)(h->settles_at - b->decided) / VI_SEC});
     }
     for (const struct turn_hold *r = b->reserved; r < b->reserved + b->n_reserved_holds; r++) {
         r->host->later_cpus -= r->cpus;
         r->host->later_kb -= r->kb;
-        add_hold(b, &n, *r);
+        add_hold(&b->holds, *r);
     }
-    for (unsigned i = 0; i < b->n_jobs; i++)
-        if (i != position)
-            add_holds_of(b, &n, b->order[i], i < position, may_save);
-
-    qsort(b->hold, n, sizeof *b->hold, by_time);
-    return n;
+    for (unsigned i = position + 1; i < b->n_jobs; i++)
+        add_holds_behind(b, b->order[i], may_save);
 }
 
 /* Returns whether the nodes can only run on the hosts that have them. */
@@ -138,9 +169,10 @@ static unsigned slots_later(const struct turn_job *j, struct turn_host *h)
 double turn_forecast_s(struct turn_book *b, unsigned position, bool may_save)
 {
     const struct turn_job *j = b->order[position];
-    unsigned n = list_holds(b, position, may_save), slots = 0, own = 0;
+    unsigned slots = 0, own = 0;
     struct turn_host *h;
 
+    list_holds(b, position, may_save);
     turn_match_hosts(b, j);
     EACH_BOOKED_HOST(b, h)
     {
@@ -150,21 +182,21 @@ double turn_forecast_s(struct turn_book *b, unsigned position, bool may_save)
         slots += slots_later(j, h);
     }
 
-    for (unsigned i = 0;; i++) {
-        double at_s = i ? b->hold[i - 1].until_s : 0;
-        bool are_all_freed = i == n || b->hold[i].until_s > at_s;
+    for (double at_s = 0;;) {
+        bool are_all_freed = b->holds.n == 0 || b->holds.at[0].until_s > at_s;
         bool is_enough = are_all_freed && slots >= (is_bound(j) ? own : j->shape.nodes);
 
         if (is_enough && (is_bound(j) ? own > 0 : turn_fit_later(b, j)))
             return at_s;
-        if (i == n)
+        if (b->holds.n == 0)
             return INFINITY;
 
-        h = b->hold[i].host;
-        slots -= slots_later(j, h);
-        h->later_cpus += b->hold[i].cpus;
-        h->later_kb += b->hold[i].kb;
-        slots += slots_later(j, h);
+        const struct turn_hold freed = take_first_hold(&b->holds);
+        at_s = freed.until_s;
+        slots -= slots_later(j, freed.host);
+        freed.host->later_cpus += freed.cpus;
+        freed.host->later_kb += freed.kb;
+        slots += slots_later(j, freed.host);
     }
 }
 
