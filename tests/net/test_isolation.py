@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What is forged, repeated, cut or bent on the network, and who takes no part: dropped, and counted by its own reason.
 And a guest that moves: found at once though it is silent, by who hasn't heard of it through its old host."""
-import random, subprocess, sys, time
+import os, random, signal, subprocess, sys, time
 
 from harness import main, test
 from lab import Lab, run, wait_for
@@ -175,13 +175,13 @@ def host_is_out_of_reach():
     for last in (0, 1, 2, 3, 14, 15):  # groups that a bridge hands to its host, by the port
         in_ns(ns("p1"), "ip", "neigh", "replace", h1.ip, "lladdr", f"01:80:c2:00:00:{last:02x}", "dev", "eth0")
         assert not hears(h1, 7999, lax, 1), f"01:80:c2:00:00:{last:02x} reaches the host"
-    for n in range(10):  # without the chain, and before the agent has put it back, it is heard: so the test hears
-        in_ns(ns("p1"), "ip", "neigh", "replace", h1.ip, "lladdr", mac, "dev", "eth0")
+    in_ns(ns("p1"), "ip", "neigh", "replace", h1.ip, "lladdr", mac, "dev", "eth0")
+    os.kill(agent := h1.pid_of("agent"), signal.SIGSTOP)  # it would put the chain back
+    try:
         in_ns(h1.ns, "nft", "flush", "ruleset")
-        if hears(h1, 7999, lax, 10):
-            break
-    else:
-        raise AssertionError("not even without the chain")
+        assert hears(h1, 7999, lax, 60), "the test hears nothing, even without the chain"
+    finally:
+        os.kill(agent, signal.SIGCONT)
     wait_for("the sysctl is set again", lambda: in_ns(h1.ns, "cat", f"/proc/sys/net/ipv4/conf/{physics['bridge']}/rp_filter").stdout == "1\n", 30)
     guarded = lambda: "policy drop" in in_ns(h1.ns, "nft", "list", "chain", "netdev", physics["bridge"], "to-host").stdout
     wait_for("the chain is there again", guarded, 30)
