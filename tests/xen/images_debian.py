@@ -10,7 +10,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 NAMES, XEN = {12: "bookworm", 13: "trixie"}, {12: "4.17", 13: "4.20"}
 PACKAGES = """bash busybox-static coreutils dosfstools iproute2 kmod libgcc-s1 linux-image-amd64 mount mtools nftables
 openssh-sftp-server qemu-system-xen socat syslinux util-linux xenstore-utils xen-hypervisor-{xen}-amd64 xen-utils-{xen}""".split()
-TO_BUILD = "dash findutils grep sed".split()  # beside what packages.txt lists: what every installed Debian has
+TO_BUILD = "dash diffutils findutils grep gzip sed".split()  # beside what packages.txt lists: what every installed Debian has
 KEYS = "/usr/share/keyrings/debian-archive-keyring.gpg"
 MERGED = "bin sbin lib lib64".split()  # links into usr/, which `dpkg -x` would replace
 UNPACK = """to=$1; shift; for deb; do dpkg-deb --fsys-tarfile "$deb" |
