@@ -436,6 +436,12 @@ static void env_closing(struct daemon *d, struct env *e)
     places_rules_forget(d, &e->def.id);
 }
 
+static void envs_away(struct daemon *d)
+{
+    ethernet_away(d);
+    federation_presence_changed(d);
+}
+
 static const struct envs_hooks envs_hooks = {
     .opened = env_opened,
     .node_mac = provision_mac,
@@ -443,7 +449,7 @@ static const struct envs_hooks envs_hooks = {
     .changed = env_changed,
     .closing = env_closing,
     .participants = ethernet_participants,
-    .away = ethernet_away,
+    .away = envs_away,
     .withholds = apart_withholds_any,
     .set_rules = places_rules_set,
     .foreign = {.may_define = federation_definition,

@@ -75,6 +75,18 @@ int netlink_ask(int bus, const struct nlmsghdr *h, mnl_cb_t each, void *arg)
     return err;
 }
 
+int netlink_watch(unsigned groups)
+{
+    struct sockaddr_nl at = {.nl_family = AF_NETLINK, .nl_groups = groups};
+    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE);
+
+    if (fd >= 0 && bind(fd, (struct sockaddr *)&at, sizeof at)) {
+        file_close(fd);
+        return -1;
+    }
+    return fd;
+}
+
 struct nlmsghdr *netdev_message(void *buffer, uint16_t type, int index)
 {
     struct nlmsghdr *h = mnl_nlmsg_put_header(buffer);

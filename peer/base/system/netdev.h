@@ -23,6 +23,8 @@ bool netdev_ports(const char *bridge, int index[NETDEV_PORTS]);
 struct mnl_socket *netlink_send(int bus, const void *request, size_t len);
 /* The same, and reads until the kernel has answered all of it. */
 int netlink_ask(int bus, const struct nlmsghdr *h, mnl_cb_t each, void *arg);
+/* Returns a non-blocking socket that gets the news of these groups, such as RTMGRP_LINK, or -1. */
+int netlink_watch(unsigned groups);
 /* Begins a request about the interface with that index, which lasts until the end of its block. */
 #define NETDEV_MESSAGE(type, index) netdev_message((struct nlmsghdr[16]){{0}}, type, index)
 struct nlmsghdr *netdev_message(void *buffer, uint16_t type, int index);

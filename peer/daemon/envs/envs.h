@@ -57,9 +57,14 @@ struct env {
     bool used;          /* this place in the table is taken */
     bool open, opening; /* its bridge is there; the agent is creating it */
     bool removed;       /* from the domain, but it stays here while this host has guests of it */
+    /* Each turn of the loop reads these of all environments, so they share a cache line. */
+    unsigned place;     /* in the table; it stays when the environment is forgotten */
+    vi_time retry_at;   /* when to try again to create the bridge */
+    vi_time compare_at; /* when its records are compared with its changes; 0: they agree */
+    vi_time step_in_at; /* from then on, this host restores changes in another signer's record */
+
     struct env_definition def;
     vi_time known_since;    /* to this process; its other records may still be on their way */
-    vi_time retry_at;       /* when to try again to create the bridge */
     char problem[120];      /* why it can't be created; "": it can */
     unsigned local_guests;  /* guests that are on this host now */
     unsigned local_vifs;    /* their interfaces on Violin's own bridge */
@@ -86,11 +91,8 @@ struct env {
     unsigned n_rules;
     struct policy_rule rule[ENV_RULES];
     uint8_t rule_page[ENV_RULES]; /* the page of the record store that each rule is in */
-    vi_time compare_at; /* when its records are compared with its changes; 0: they agree */
-    vi_time step_in_at; /* from then on, this host restores changes in another signer's record */
     unsigned n_participants;
     struct vi_id participants[ENV_PARTICIPANTS]; /* other hosts that take part */
-    unsigned place; /* in the table; it stays when the environment is forgotten */
 };
 
 /* Questions about other domains, which folders above this one answer. */

@@ -106,6 +106,8 @@ bool federation_is_representative(const struct gossip_member *m);
 void federation_meta(const struct daemon *d, uint8_t out[REPRESENTATIVE_META]);
 /* An environment's definition has changed, which other domains shall hear soon. */
 void federation_env_changed(struct daemon *d, const struct env *e);
+/* This host may have begun or ceased to take part in environments. */
+void federation_presence_changed(struct daemon *d);
 /* A member was added, lost or changed, so the choice is made again. */
 void federation_member_changed(struct daemon *d);
 /* CALL_DECLARE: a member says that it represents the domain. false: it is no member. */

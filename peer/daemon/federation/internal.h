@@ -94,6 +94,7 @@ struct federation {
     struct presence_page said[FEDERATION_PAGES]; /* by this host */
     struct mesh_addr said_addr;
     uint64_t said_version;
+    vi_time says_at;       /* when the pages are next compared with the environments */
     unsigned stored_pages; /* no later one has named an environment, also before a restart */
     vi_time tidy_at;
 };

@@ -125,14 +125,24 @@ static void store_pages(struct daemon *d)
         f->stored_pages = n;
 }
 
+void federation_presence_changed(struct daemon *d)
+{
+    if (d->federation)
+        d->federation->says_at = 0;
+}
+
 /* Says a page when it or the address changes, and every FEDERATION_PRESENCE. */
 void presence_say(struct daemon *d, vi_time now)
 {
     struct federation *f = d->federation;
+    if (now < f->says_at)
+        return;
+
     struct presence_page pages[FEDERATION_PAGES] = {0};
     const bool has_moved = !mesh_addr_equal(net_own_address(d), &f->said_addr);
     const uint64_t before = f->said_version;
 
+    f->says_at = now + VI_SEC; /* a host also ceases to take part when a time is up */
     fill_pages(d, pages);
     for (unsigned page = 0; page < FEDERATION_PAGES; page++) {
         const struct presence_page *said = &f->said[page];

@@ -37,6 +37,7 @@ void federation_member_changed(struct daemon *d)
 
 void federation_env_changed(struct daemon *d, const struct env *e)
 {
+    federation_presence_changed(d);
     if (d->federation && e->def.n_allowed && !strcmp(e->def.home, d->me.cert.domain))
         d->federation->publish_at = 0;
 }

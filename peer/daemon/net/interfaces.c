@@ -2,7 +2,9 @@
 #include "peer/daemon/net/interfaces.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <ifaddrs.h>
+#include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <sodium.h>
@@ -13,6 +15,7 @@
 #include "peer/base/array.h"
 #include "peer/base/file.h"
 #include "peer/base/system/folder.h"
+#include "peer/base/system/netdev.h"
 
 /* Flags of /proc/net/if_inet6, from linux/if_addr.h: the address changes every day, failed the
  * check for duplicates, or is about to go. */
@@ -124,16 +127,52 @@ static bool read_one(struct interface_address *a, const struct ifaddrs *i)
     return a->rank != INTERFACE_NEVER;
 }
 
-unsigned interfaces_list(struct interface_address out[INTERFACE_ADDRESSES], bool v6)
+/* getifaddrs() has the kernel describe each link, and each environment has two. So the list is kept
+ * until the kernel tells of a change of any link or address. */
+static struct {
+    int changes; /* a netlink socket; -1: there is none yet */
+    bool is_known, v6;
+    unsigned n;
+    struct interface_address address[INTERFACE_ADDRESSES];
+} kept = {.changes = -1};
+
+static bool may_have_changed(void)
+{
+    bool has_news = false;
+
+    if (kept.changes < 0) {
+        kept.changes = netlink_watch(RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR);
+        return true;
+    }
+    while (recv(kept.changes, NULL, 0, 0) >= 0)
+        has_news = true;
+    return has_news || errno != EAGAIN; /* ENOBUFS: some were lost */
+}
+
+static void read_all(bool v6)
 {
     struct ifaddrs *all;
-    unsigned n = 0;
-    if (getifaddrs(&all) < 0)
-        return 0;
-    for (const struct ifaddrs *i = all; i && n < INTERFACE_ADDRESSES; i = i->ifa_next)
-        n += read_one(&out[n], i) && (v6 || out[n].addr.family == 4);
+
+    kept.n = 0;
+    kept.v6 = v6;
+    kept.is_known = getifaddrs(&all) == 0;
+    if (!kept.is_known)
+        return;
+
+    for (const struct ifaddrs *i = all; i && kept.n < INTERFACE_ADDRESSES; i = i->ifa_next) {
+        struct interface_address *a = &kept.address[kept.n];
+
+        kept.n += read_one(a, i) && (v6 || a->addr.family == 4);
+    }
     freeifaddrs(all);
-    return n;
+}
+
+unsigned interfaces_list(struct interface_address out[INTERFACE_ADDRESSES], bool v6)
+{
+    if (may_have_changed() || !kept.is_known || kept.v6 != v6)
+        read_all(v6);
+    memcpy(out, kept.address, kept.n * sizeof *out);
+    return kept.n;
 }
 
 /* ---- the choice ---- */

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/rtnetlink.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
@@ -24,6 +25,7 @@
 #include "peer/root/agent/bridges/owners.h"
 #include "peer/root/agent/bridges/links.h"
 #include "peer/base/log.h"
+#include "peer/base/system/netdev.h"
 #include "xen/disks/host/host.h"
 #include "xen/libxl/backend.h"
 #include "xen/simulated/simulated.h"
@@ -408,7 +410,7 @@ static void on_links(uv_poll_t *p, int status, int events)
 
 static void watch_links(struct agent *a)
 {
-    a->links_fd = agent_links_watch();
+    a->links_fd = netlink_watch(RTMGRP_LINK);
     if (a->links_fd >= 0 && uv_poll_init(&a->loop, &a->links, a->links_fd)) {
         close(a->links_fd);
         a->links_fd = -1;

@@ -121,17 +121,6 @@ void agent_links_free(struct agent_links *l)
     memset(l, 0, sizeof *l);
 }
 
-int agent_links_watch(void)
-{
-    struct sockaddr_nl at = {.nl_family = AF_NETLINK, .nl_groups = RTMGRP_LINK};
-    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE);
-    if (fd >= 0 && bind(fd, (struct sockaddr *)&at, sizeof at)) {
-        close(fd);
-        return -1;
-    }
-    return fd;
-}
-
 static int set_number(int index, uint16_t attribute, uint32_t value)
 {
     struct nlmsghdr *h = NETDEV_MESSAGE(RTM_NEWLINK, index);

@@ -31,8 +31,6 @@ const struct agent_link *agent_links_at(const struct agent_links *l, int index);
 const char *agent_links_name(const struct agent_links *l, int index); /* "?": there is none */
 void agent_links_free(struct agent_links *l);
 
-/* Returns a non-blocking netlink socket that becomes readable when an interface changes, or -1. */
-int agent_links_watch(void);
 /* Tells a bridge that a station with this MAC is behind a port of it, for ever. Returns 0 or an
  * errno. */
 int agent_link_station(int port, const uint8_t mac[6]);
