@@ -1,5 +1,6 @@
 /* The method `queue`. A start that a grant holds back hasn't asked for a turn yet, so only the host
  * on which it was ordered knows of it. This adds such starts to the representative's list. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/fields.h"
@@ -7,13 +8,11 @@
 #include "peer/daemon/queue/queue.h"
 #include "peer/daemon/remote/remote.h"
 
-#define HELD_BYTES (256 * 1024) /* of all hosts' rows; further ones are left out */
-
 struct listing {
     struct daemon *d;
     struct rpc_call *call;
     size_t len;
-    uint8_t rows[HELD_BYTES];
+    uint8_t *rows; /* it has room for all hosts' answers */
 };
 
 /* ---- on each host ---- */
@@ -53,8 +52,6 @@ void answers_do_host_held(struct daemon *d, struct rpc_call *call)
 static void keep_row(struct listing *l, const struct vi_items *rows)
 {
     size_t len = (size_t)(rows->rest.p - rows->item.p);
-    if (len > HELD_BYTES - l->len)
-        return;
 
     memcpy(l->rows + l->len, rows->item.p, len);
     l->len += len;
@@ -75,6 +72,7 @@ static void on_queue(void *listing, int err, const void *bytes, size_t len)
     struct listing *l = listing;
     struct vi_reader queue, fields;
     if (err) {
+        free(l->rows);
         rpc_pass_error(l->call, err, bytes, len);
         return;
     }
@@ -93,6 +91,7 @@ static void on_queue(void *listing, int err, const void *bytes, size_t len)
     for (struct vi_items jobs = vi_field_items(queue, "jobs"); vi_items_next(&jobs);)
         copy_values(w, &jobs.item, 1);
     vi_write_encoded(w, l->rows, l->len);
+    free(l->rows);
     vi_close(w);
     rpc_end(l->call);
 }
@@ -107,6 +106,12 @@ static void on_hosts(void *listing, int err, const void *bytes, size_t len)
     struct vi_reader all;
     if (l->d->stopping) {
         rpc_error(l->call, VI_ECANCELED, "the peer is stopping");
+        return;
+    }
+
+    l->rows = malloc(len + 1);
+    if (!l->rows) {
+        rpc_error(l->call, VI_ENOMEM, "out of memory");
         return;
     }
 
@@ -147,6 +152,5 @@ void answers_do_queue(struct daemon *d, struct rpc_call *call)
 
     l->d = d;
     l->call = call;
-    l->len = 0;
     rpc_run(&list_held, d, no_params, sizeof no_params, on_hosts, l);
 }
