@@ -338,6 +338,8 @@ int keyring_take(struct keyring *k, unsigned kind, const uint8_t *bytes, size_t 
     struct revocation r;
     struct delegation d;
     struct rollover o;
+
+    k->n_taken++;
     if (kind == KEY_RECORD_REVOCATION)
         return revocation_decode(&r, bytes, len) ? VI_EPROTO : take_revocation(k, &r);
     if (kind == KEY_RECORD_DELEGATION)

@@ -43,6 +43,7 @@ struct keyring {
     unsigned n_delegations;
     struct rollover rollovers[ROLLOVERS_MAX];
     unsigned n_rollovers;
+    uint64_t n_taken; /* it grows with each statement that keyring_take() is given */
     struct keyring_times times;
     void *arg;
     /* Gives the kept certificate of a member. False: there is none. */

@@ -92,6 +92,7 @@ void envs_compare_soon(struct daemon *d, struct env *e)
 
     if (!e->compare_at || e->compare_at > now + SIGNER_WAITS)
         e->compare_at = now + SIGNER_WAITS;
+    d->envs->are_settled = false;
     e->step_in_at = now + OTHERS_WAIT + vi_rng_below(&d->rng, gossip_alive(d->gossip) + 1) * VI_SEC;
 }
 

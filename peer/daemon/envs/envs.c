@@ -21,6 +21,8 @@
 
 /* ---- bridge and TAP ---- */
 
+#define RESIGN_AGAIN (5 * VI_MIN) /* without news, since a record may have failed to be stored */
+
 struct opening {
     struct daemon *d;
     struct vi_id env;
@@ -123,6 +125,10 @@ void envs_turn(struct daemon *d, vi_time now)
     if (d->envs->participants_due && now >= d->envs->participants_due)
         envs_participants(d);
     envs_changes_expire(d, now);
+    if (d->envs->are_settled)
+        return;
+
+    d->envs->are_settled = true;
     for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         if (e->removed && !has_guests(d, e))
             envs_record(d, ENV_RECORD_DEFINITION, &e->def.id); /* which may forget it */
@@ -130,6 +136,8 @@ void envs_turn(struct daemon *d, vi_time now)
             open_env(d, e);
         if (e->used)
             envs_changes_turn(d, e, now);
+        if (e->used && (e->removed || !e->open || e->compare_at))
+            d->envs->are_settled = false;
     }
 }
 
@@ -228,6 +236,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         }
         d->envs->places += i == d->envs->places;
         e->used = true;
+        d->envs->are_settled = false;
         e->known_since = daemon_now();
         e->place = i;
         envs_define(d, e, def);
@@ -267,6 +276,7 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
         gossip_record_drop(d->gossip, (uint8_t)kind, key);
         return;
     }
+    d->envs->resigns_at = 0;
     envs_changes_record(d, &r);
     if (kind == ENV_RECORD_GRANT)
         envs_grant_came(d, &r);
@@ -281,6 +291,7 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
     e = envs_by_id(d, key);
     if (e && def.removed && has_guests(d, e)) {
         e->removed = true; /* the store keeps the definition, for a restart */
+        d->envs->are_settled = false;
         return;
     }
     if (bridge_is_taken(d, &def)) /* it isn't stored, or it might come first at the next start */
@@ -427,6 +438,17 @@ void envs_resign(struct daemon *d, bool all)
                    why);
     }
     envs_changes_resign(d, all);
+}
+
+void envs_resign_if_due(struct daemon *d, vi_time now)
+{
+    bool has_new_statement = d->envs->statements_seen != d->keyring->n_taken;
+    if (!net_may_change_envs(d) || (now < d->envs->resigns_at && !has_new_statement))
+        return;
+
+    d->envs->resigns_at = now + RESIGN_AGAIN;
+    d->envs->statements_seen = d->keyring->n_taken;
+    envs_resign(d, false);
 }
 
 static bool has_room(struct daemon *d, char *why, size_t cap)

@@ -324,6 +324,8 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key);
  * host signed under an older authority key. With `all`, also those that others signed under an
  * older key. */
 void envs_resign(struct daemon *d, bool all);
+/* The same without `all`, if a record or a statement about a key has come since the last time. */
+void envs_resign_if_due(struct daemon *d, vi_time now);
 /* Is a record with this signer one of these? */
 bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all);
 

@@ -33,6 +33,11 @@ struct envs {
         uint64_t version;
         struct vi_id hash; /* of its tags */
     } published[ENV_LISTS];
+    /* All have their bridges, none is removed, and no records are to be compared. */
+    bool are_settled;
+    /* For envs_resign_if_due(): when it next looks anyway, and what it has last seen. */
+    vi_time resigns_at;
+    uint64_t statements_seen;
     bool has_news;            /* for envs_publish() */
     vi_time participants_due; /* 0: they are up to date */
     char warned[300];         /* by envs_warn() last; "": nothing */

@@ -479,7 +479,7 @@ void federation_turn(struct daemon *d, vi_time now)
         federation_forget_removed(d, d->federation->gossip);
         federation_restate(d);
         if (d->federation->rep.acting)
-            envs_resign(d, false);
+            envs_resign_if_due(d, now);
     }
     presence_say(d, now);
     represent_tick(d, now);
