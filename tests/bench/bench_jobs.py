@@ -7,6 +7,7 @@ BUSY_TRACE=FILE  the log for the `busy` cases, which are left out without it
 BUSY="0 1"       its streams; by default 20 to 23
 SEED=9101        of the peers, and of made-up streams
 CASES="small"    only these
+FREE="starts"    Violin doesn't pay for these: starts, copies, saving, migrations
 EXACT=1          the peers also play the times in which nothing changes, which takes ten times as long
 
 tests/bench/README.md has the method."""
@@ -17,18 +18,20 @@ import sys
 import tempfile
 from typing import NamedTuple
 
+import jobs_ideal
 import jobs_streams
-from jobs_cases import ALL_CPUS, CASES, Case, experiment, nodes_of
+from jobs_cases import ALL_CPUS, CASES, COSTS, Case, experiment, nodes_of
 from jobs_options import SIM, read_trace, whole_numbers, words_of, working_days
 from jobs_streams import Job, Stream
 from report import Report
 
-VIOLIN, BEST = "violin-turns", "queue-best"
+VIOLIN, BEST, IDEAL = "violin-turns", "queue-best", "ideal"
 QUEUES = [f"queue-{name}" for name in ("shortest", "area", "packed", "greedy", "suspend", "suspend-tiers",
                                        "requeue", "requeue-tiers")]
 # The policy was tuned on none of these.
 STREAMS, BUSY_STREAMS, SEED = range(12, 18), range(20, 24), 9101
 IS_EXACT = os.environ.get("EXACT") == "1"
+FREE = words_of("FREE", COSTS)
 BOUNDED_S = 60
 # Aims, as parts of the best queue's figures.
 BUSY_LOST_MOST, LOST_MOST, UTILISATION_LEAST = 0.5, 1, 0.95
@@ -38,6 +41,7 @@ DEFINITIONS = {
     "slowdown": f"1 plus the mean delay: what a job loses, divided by its work or by {BOUNDED_S} s if that is more",
     "worst_slowdown": "the same for the job with the highest delay",
     "utilisation": "the jobs' work, divided by what all CPUs could do from the first order to the last end",
+    IDEAL: "a scheduler for which preemption and migration cost nothing (tests/bench/jobs_ideal.py)",
     BEST: "the queue with the least delay in that case (tests/sim/experiments/policy_queue.c)"}
 
 
@@ -48,7 +52,7 @@ class Played(NamedTuple):
 
 def play(case: Case, stream: Stream, seed: int) -> Played:
     with tempfile.NamedTemporaryFile("w", suffix=".adapt") as file:
-        file.write("\n".join([*experiment(case, stream, IS_EXACT), ""]))
+        file.write("\n".join([*experiment(case, stream, IS_EXACT, FREE), ""]))
         file.flush()
         said = subprocess.run([SIM, "adapt", file.name, "--times", "--systems", ",".join([VIOLIN, *QUEUES]),
                                "--seed", str(seed)], check=True, stdout=subprocess.PIPE, text=True).stdout
@@ -57,7 +61,8 @@ def play(case: Case, stream: Stream, seed: int) -> Played:
     for system, times in taken.items():
         if min(times) < 0:
             sys.exit(f"under {system}, the job J{times.index(min(times))} has never ended")
-    return Played([job for jobs in stream for job in jobs], taken)
+    jobs = [job for site in stream for job in site]
+    return Played(jobs, taken | {IDEAL: jobs_ideal.seconds_taken(case, jobs)})
 
 
 def figures_of(case: Case, parts: list[Played], system: str) -> dict[str, float]:
@@ -86,7 +91,7 @@ def verdict(case: Case, own: dict[str, float], best: dict[str, float]) -> str:
 
 
 def show(report: Report, name: str, parts: list[Played]) -> None:
-    figures = {system: figures_of(CASES[name], parts, system) for system in (VIOLIN, *QUEUES)}
+    figures = {system: figures_of(CASES[name], parts, system) for system in (VIOLIN, IDEAL, *QUEUES)}
     best = min(QUEUES, key=lambda queue: figures[queue]["slowdown"])
     figures[BEST] = figures[best]
     report.notes["best_queues"][name] = best
@@ -94,7 +99,7 @@ def show(report: Report, name: str, parts: list[Played]) -> None:
         for metric, value in found.items():
             report.add(name, system, metric, UNITS[metric], [value])
 
-    for system in VIOLIN, BEST:
+    for system in VIOLIN, BEST, IDEAL:
         cells = " ".join(f"{figures[system][metric]:{len(metric)}.{0 if unit == 's' else 3}f}"
                          for metric, unit in UNITS.items())
         print(f"{name:13} {system:13} {cells}   {best if system == BEST else ''}".rstrip())
@@ -122,9 +127,11 @@ def main() -> None:
     report = Report("jobs")
     report.notes = {name.lower(): os.path.basename(os.environ.get(name, ""))
                     for name in ("TRACE", "STREAMS", "BUSY_TRACE", "BUSY")}
-    report.notes |= {"made_up": log is None, "seed": seed, "exact": IS_EXACT, "definitions": DEFINITIONS,
-                     "best_queues": {}}
+    report.notes |= {"made_up": log is None, "seed": seed, "exact": IS_EXACT, "free": FREE,
+                     "definitions": DEFINITIONS, "best_queues": {}}
     print(f"jobs: {os.environ.get('TRACE') or 'made up; the aims are for a real log'}")
+    if FREE:
+        print(f"Violin doesn't pay for: {', '.join(FREE)}")
     print(f"{'case':13} {'system':13} {' '.join(UNITS)}")
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         runs = {name: [pool.submit(play, CASES[name], stream, seed) for stream in streams[name]] for name in names}
