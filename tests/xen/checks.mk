@@ -142,7 +142,7 @@ check-slurm-guests: need-cloud
 
 # A real Xen host parks an MPI job for MINUTES=20, and saves it for as long. FACTS=briefly is the short form. RELEASE=13: with Xen 4.20.
 .PHONY: check-xen-jobs
-check-xen-jobs: need-xen need-xen-adapt
+check-xen-jobs: need-xen $(if $(filter-out briefly,$(or $(FACTS),all)),need-xen-adapt)
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-jobs "$(PYTHON) tests/xen/check_jobs.py $(BUILD)/violin $(FACTS)"
 
