@@ -2,6 +2,7 @@
 """bench_turns.py: what it costs the representative to decide which jobs run where. Real cores on virtual time
 (tests/unit/policy/turns/tool_turns_cost.c). SEEDS=3. It fails if it misses one of its aims."""
 import os
+import statistics
 import subprocess
 import sys
 
@@ -16,7 +17,9 @@ UNITS = {"us": "µs", "bytes": "B", "decisions": "decisions"}
 DEFINITIONS = {
     "case": f"so many jobs of 1 to 8 nodes with 2 to 8 vCPUs, on so many hosts of 8 CPUs, for {SECONDS} s; they come "
             "within a minute, and each one that ends is replaced",
-    "decision_us": "CPU time of turn_book_decide() on this machine, of all decisions of a run",
+    "decision_us": "CPU time of turn_book_decide() on this machine, of all decisions; each seed is played twice, and a "
+                   "decision counts with its lesser time",
+    "decision_most_in_one_run_us": "the longest of the first run alone, with whatever has held the machine up",
     "sending_mean_us": "CPU time after a decision, to find and encode the orders that have changed",
     "running, parked, waiting": "jobs at the end",
     "job_bytes": "what the representative has allocated for a job and its hosts, on average",
@@ -30,9 +33,20 @@ def name_of(case: tuple[int, int]) -> str:
     return "{}-jobs-{}-hosts".format(*case)
 
 
-def play(case: tuple[int, int], seed: int) -> dict[str, float]:
+def play_once(case: tuple[int, int], seed: int) -> tuple[list[float], dict[str, float]]:
+    """Returns the time of each decision, and the other figures."""
     said = subprocess.run([TOOL, *map(str, (*case, SECONDS, seed))], stdout=subprocess.PIPE, text=True, check=True)
-    return {name: float(value) for name, value in map(str.split, said.stdout.splitlines())}
+    pairs = [(name, float(value)) for name, value in map(str.split, said.stdout.splitlines())]
+    return [us for name, us in pairs if name == "decision"], {name: x for name, x in pairs if name != "decision"}
+
+
+def play(case: tuple[int, int], seed: int) -> dict[str, float]:
+    """A seed always leads to the same decisions, so only this machine makes one of them slower in one run."""
+    (first, figures), (second, _) = play_once(case, seed), play_once(case, seed)
+    times = sorted(min(both) for both in zip(first, second, strict=True))
+    return {"decisions": len(times), "decision_mean_us": statistics.mean(times),
+            "decision_median_us": statistics.median(times), "decision_p99_us": times[len(times) * 99 // 100],
+            "decision_most_us": times[-1], "decision_most_in_one_run_us": max(first), **figures}
 
 
 def judge(what: str, value: float, most: float) -> bool:

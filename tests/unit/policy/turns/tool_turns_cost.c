@@ -62,16 +62,8 @@ static void play(unsigned jobs, vi_time span)
 
 static void print_times(void)
 {
-    double sum = 0;
-
-    sort_numbers(decision_us, n_decisions);
     for (size_t i = 0; i < n_decisions; i++)
-        sum += decision_us[i];
-    printf("decisions %zu\n", n_decisions);
-    printf("decision_mean_us %.1f\n", sum / (double)n_decisions);
-    printf("decision_median_us %.1f\n", decision_us[n_decisions / 2]);
-    printf("decision_p99_us %.1f\n", decision_us[n_decisions * 99 / 100]);
-    printf("decision_most_us %.1f\n", decision_us[n_decisions - 1]);
+        printf("decision %.1f\n", decision_us[i]);
     printf("sending_mean_us %.1f\n", sending_us / (double)n_decisions);
 }
 
