@@ -21,8 +21,6 @@
 
 /* ---- bridge and TAP ---- */
 
-#define RESIGN_AGAIN (5 * VI_MIN) /* without news, since a record may have failed to be stored */
-
 struct opening {
     struct daemon *d;
     struct vi_id env;
@@ -354,8 +352,7 @@ void envs_load(struct daemon *d)
     envs_changes_load(d);
 }
 
-/* Signs a new version of a definition, stores it and gives it to the gossip. */
-static int publish(struct daemon *d, struct env_definition *def, char *why, size_t cap)
+int envs_sign_definition(struct daemon *d, struct env_definition *def, char *why, size_t cap)
 {
     struct env *e = envs_by_id(d, &def->id);
     uint8_t b[ENV_RECORD_MAX];
@@ -396,59 +393,6 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
                        vi_strerror(err));
     take_definition(d, def);
     return 0;
-}
-
-/* Otherwise a host that was away would refuse the removal, and keep the environment. */
-static void resign_removals(struct daemon *d)
-{
-    struct env_definition def;
-    struct gossip_record r;
-    struct cert c;
-    char why[300];
-
-    for (size_t pos = 0; gossip_record_next(d->gossip, &pos, &r);)
-        if (r.kind == ENV_RECORD_DEFINITION && !env_definition_decode(&def, r.bytes, r.len) &&
-            def.removed && !cert_decode(&c, def.cert, def.cert_len) &&
-            (keyring_env_withdrawn(d->keyring, c.ed) ||
-             (net_ours(d, &c) && !keyring_has_operated(d->keyring, &c))))
-            (void)publish(d, &def, why, sizeof why);
-}
-
-void envs_resign(struct daemon *d, bool all)
-{
-    static struct env_definition def;
-    char why[300] = "";
-    struct cert c;
-    if (!net_may_change_envs(d))
-        return;
-
-    resign_removals(d);
-    for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
-        if (cert_decode(&c, e->def.cert, e->def.cert_len) || strcmp(c.domain, d->me.cert.domain))
-            continue;
-        envs_grant_resign(d, e, all);
-        envs_template_resign(d, e, all);
-        envs_protection_resign(d, e, all);
-        envs_migration_resign(d, e, all);
-        if (!envs_definition_outdated(d, &e->def, &c, all))
-            continue;
-        def = e->def;
-        if (publish(d, &def, why, sizeof why))
-            vi_log(VI_LOG_WARN, "env", "the definition of %s can't be signed again: %s", def.name,
-                   why);
-    }
-    envs_changes_resign(d, all);
-}
-
-void envs_resign_if_due(struct daemon *d, vi_time now)
-{
-    bool has_new_statement = d->envs->statements_seen != d->keyring->n_taken;
-    if (!net_may_change_envs(d) || (now < d->envs->resigns_at && !has_new_statement))
-        return;
-
-    d->envs->resigns_at = now + RESIGN_AGAIN;
-    d->envs->statements_seen = d->keyring->n_taken;
-    envs_resign(d, false);
 }
 
 static bool has_room(struct daemon *d, char *why, size_t cap)
@@ -517,7 +461,7 @@ static int create(struct daemon *d, const char *name, unsigned shares, bool stri
     } else {
         envs_number(d, &def);
     }
-    return publish(d, &def, why, cap);
+    return envs_sign_definition(d, &def, why, cap);
 }
 
 int envs_create_alike(struct daemon *d, const char *name, unsigned shares, bool strict,
@@ -599,7 +543,7 @@ static int set_allowed(struct daemon *d, const struct env *e, const char *domain
     else
         memmove(def.allowed[at], def.allowed[at + 1],
                 (size_t)(--def.n_allowed - at) * sizeof def.allowed[0]);
-    return publish(d, &def, why, cap);
+    return envs_sign_definition(d, &def, why, cap);
 }
 
 int envs_allow(struct daemon *d, const char *name, const char *domain, bool allow, char *why,
@@ -638,7 +582,7 @@ int envs_limit(struct daemon *d, const char *name, enum env_part part, unsigned 
         def.bandwidth = value;
 
     bool is_same = def.bandwidth == e->def.bandwidth && def.shares == e->def.shares;
-    int err = is_same ? 0 : publish(d, &def, why, cap);
+    int err = is_same ? 0 : envs_sign_definition(d, &def, why, cap);
     if (!err)
         envs_part_ordered(d, e, (struct env_value){.part = part});
     return err;
@@ -667,7 +611,7 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)
     }
     def = e->def;
     def.removed = true;
-    return publish(d, &def, why, cap);
+    return envs_sign_definition(d, &def, why, cap);
 }
 
 /* ---- guests ---- */

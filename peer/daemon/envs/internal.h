@@ -52,6 +52,9 @@ struct envs {
     struct unmanaged_guest unmanaged[HV_GUESTS_MAX];
 };
 
+/* envs.c: signs a new version of a definition, stores it and gives it to the gossip. */
+int envs_sign_definition(struct daemon *d, struct env_definition *def, char *why, size_t cap);
+
 /* judge.c: may a host without `operate` sign this definition? */
 bool envs_is_harmless(struct daemon *d, const struct env_definition *def,
                       const struct cert *signer);
