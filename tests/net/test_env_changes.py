@@ -81,8 +81,8 @@ def across_restarts():
 
 
 def leave_unread_records(name):
-    """host1 sends host2 an environment's records, and dies before host2 reads them. False: the commands were so slow that
-    host1 has taken host2 for dead, and has kept some."""
+    """host1 sends host2 an environment's records, and dies before host2 reads them. False: the commands were so slow
+    that host1 has taken host2 for dead, and has kept some."""
     lab.wait_members(2)
     os.kill(daemon := h2.pid_of("peer-child"), signal.SIGSTOP)
     try:
