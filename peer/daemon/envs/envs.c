@@ -154,7 +154,10 @@ static void forget_env(struct daemon *d, struct env *e)
     if (e->open)
         (void)agent_env_close(host_agent(d), &e->def.id, true, on_env_closed, d);
     envs_undefine(d, e);
+
+    const unsigned place = e->place; /* a loop over all environments goes on from there */
     memset(e, 0, offsetof(struct env, participants)); /* which is large, and counts for nothing */
+    e->place = place;
 }
 
 static bool signed_here(const struct daemon *d, const struct env_definition *def)

@@ -57,7 +57,7 @@ struct env {
     bool used;          /* this place in the table is taken */
     bool open, opening; /* its bridge is there; the agent is creating it */
     bool removed;       /* from the domain, but it stays here while this host has guests of it */
-    /* Each turn of the loop reads these of all environments, so they share a cache line. */
+    /* Loops over all environments read these, so they share a cache line with `used`. */
     unsigned place;     /* in the table; it stays when the environment is forgotten */
     vi_time retry_at;   /* when to try again to create the bridge */
     vi_time compare_at; /* when its records are compared with its changes; 0: they agree */
@@ -324,7 +324,8 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key);
  * host signed under an older authority key. With `all`, also those that others signed under an
  * older key. */
 void envs_resign(struct daemon *d, bool all);
-/* The same without `all`, if a record or a statement about a key has come since the last time. */
+/* The same without `all`, if a record or a statement about a key has come since the last time,
+ * and otherwise every five minutes. */
 void envs_resign_if_due(struct daemon *d, vi_time now);
 /* Is a record with this signer one of these? */
 bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all);
