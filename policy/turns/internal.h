@@ -297,7 +297,8 @@ struct turn_hold {
 /* A binary heap, whose first hold ends first. Most forecasts need only the first few. */
 struct turn_holds {
     unsigned n;
-    struct turn_hold at[TURN_HOLDS];
+    /* Jobs leave room for what each host settles, and for all reservations. */
+    struct turn_hold at[TURN_HOLDS + TURN_HOSTS + TURN_RESERVED * TURN_NODES];
 };
 
 /* An owner's, or an environment's, recent use of the domain. */

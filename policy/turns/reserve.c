@@ -9,6 +9,8 @@
 #include <math.h>
 #include <string.h>
 
+#include "peer/base/array.h"
+
 bool turn_outlasts_reservation(const struct turn_job *j, const struct turn_host *h)
 {
     if (h->reserved_s <= 0)
@@ -31,9 +33,10 @@ void turn_backfill(const struct turn_job *j, struct turn_host *h, int cpus, int6
 
 static void add_hold(struct turn_holds *heap, struct turn_hold hold)
 {
-    if (heap->n == TURN_HOLDS || !isfinite(hold.until_s) || (!hold.cpus && !hold.kb))
+    if (!isfinite(hold.until_s) || (!hold.cpus && !hold.kb))
         return;
 
+    VI_ASSERT(heap->n < ARRAY_SIZE(heap->at));
     unsigned i = heap->n++;
     for (; i > 0 && heap->at[(i - 1) / 2].until_s > hold.until_s; i = (i - 1) / 2)
         heap->at[i] = heap->at[(i - 1) / 2];
@@ -80,8 +83,9 @@ static void add_holds_ahead(struct turn_book *b, const struct turn_job *j)
         int cpus = j->has_turn || is_parked ? turn_claim_at(j, x) : 0;
 
         x->host->parked_ahead += is_parked ? cpus : 0;
-        add_hold(&b->holds_ahead,
-                 (struct turn_hold){x->host, cpus, held_kb(j, x, has_memory), ends_after_s(j)});
+        if (b->holds_ahead.n < TURN_HOLDS)
+            add_hold(&b->holds_ahead,
+                     (struct turn_hold){x->host, cpus, held_kb(j, x, has_memory), ends_after_s(j)});
     }
 }
 
@@ -96,7 +100,7 @@ static void add_holds_behind(struct turn_book *b, const struct turn_job *j, bool
 
         if (gives_way)
             x->host->later_kb += kb;
-        else
+        else if (b->holds.n < TURN_HOLDS)
             add_hold(&b->holds, (struct turn_hold){x->host, .kb = kb, .until_s = ends_after_s(j)});
     }
 }
