@@ -1,7 +1,7 @@
 """jobs_ideal.py: a central scheduler that preempts and migrates jobs in no time, and has ample memory.
 
-It has the users' estimates, and Violin's rank without its ageing. It is greedy, so it shows what is in reach, and proves
-no bound."""
+It has the users' estimates, and Violin's rank without its ageing. It is greedy, so it shows what is in reach, and
+proves no bound."""
 from collections.abc import Sequence
 
 from jobs_cases import HOST_CPUS, HOSTS, Case, asked_for, nodes_of
