@@ -69,7 +69,7 @@ def flows_take_several_ports():
 def more_flows_get_no_more_of_a_link():
     """one stream of an environment gets nearly as much of a full link as 16 streams of another
 
-    By flows, it would get 6 %. It gets 30 to 45 %, by its congestion window, which grows slowly after a loss."""
+    By flows, it would get 6 %. It gets 30 to 45 %, and what keeps it below a half isn't known."""
     run("tc", "-n", h1.ns, *"qdisc add dev eth0 root tbf rate 80mbit burst 70k latency 100ms".split())
     with Streams(lab, "many1", "many2", MANY, 16) as many, Streams(lab, "one1", "one2", ONE, 1) as one:
         def part_of_one():
