@@ -181,8 +181,9 @@ static bool is_as_fast(const struct turn_host *h, uint32_t speed)
     return !speed || h->is.speed == speed || served_speed(h->is.speed, speed) >= 1;
 }
 
-/* Lists the hosts that have seats as the book's `candidate`s, and returns their number. */
-static unsigned list_candidates(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
+/* Sets each host's `seats`, lists those that have any in `with_seats`, and returns their number. */
+static unsigned list_hosts_with_seats(struct turn_book *b, const struct turn_job *j,
+                                      offer_fn *offer)
 {
     struct turn_host *h;
     unsigned n = 0;
@@ -192,7 +193,7 @@ static unsigned list_candidates(struct turn_book *b, const struct turn_job *j, o
         h->picks = 0;
         h->seats = seats(j, h, offer);
         if (h->seats)
-            b->candidate[n++] = h;
+            b->with_seats[n++] = h;
     }
     return n;
 }
@@ -315,7 +316,7 @@ static bool pack(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
         return false;
 
     spare_threads(b, j, offer);
-    const unsigned n = list_candidates(b, j, offer);
+    const unsigned n = list_hosts_with_seats(b, j, offer);
     const uint32_t speed = best_speed(b, j);
     unsigned left = j->shape.is_pinned ? pick_pinned_hosts(j, offer) : j->shape.nodes;
     for (unsigned hosts = 1; left > 0; hosts++) {
@@ -323,7 +324,7 @@ static bool pack(struct turn_book *b, const struct turn_job *j, offer_fn *offer)
         struct turn_host *best = NULL;
 
         for (unsigned i = 0; i < n; i++) {
-            h = b->candidate[i];
+            h = b->with_seats[i];
             if (!h->picks && is_as_fast(h, speed) && (!best || is_better(j, offer, most, h, best)))
                 best = h;
         }

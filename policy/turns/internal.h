@@ -297,7 +297,8 @@ struct turn_hold {
 /* A binary heap, whose first hold ends first. Most forecasts need only the first few. */
 struct turn_holds {
     unsigned n;
-    /* Jobs leave room for what each host settles, and for all reservations. */
+    /* Beside the jobs' holds: one of each host for memory that is being freed, and the reserved
+     * ones. */
     struct turn_hold at[TURN_HOLDS + TURN_HOSTS + TURN_RESERVED * TURN_NODES];
 };
 
@@ -341,7 +342,7 @@ struct turn_book {
     unsigned n_listed_ahead; /* jobs, in `holds_ahead` and the hosts' `parked_ahead` */
     struct turn_holds holds_ahead, holds;
     struct place_allocation allocation[TURN_HOSTS];
-    struct turn_host *candidate[TURN_HOSTS]; /* while a job is packed */
+    struct turn_host *with_seats[TURN_HOSTS]; /* while a job is packed */
 
     unsigned n_accounts; /* places that were ever used */
     struct turn_account account[TURN_JOBS];

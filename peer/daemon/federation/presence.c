@@ -142,7 +142,7 @@ void presence_say(struct daemon *d, vi_time now)
     const bool has_moved = !mesh_addr_equal(net_own_address(d), &f->said_addr);
     const uint64_t before = f->said_version;
 
-    f->says_at = now + VI_SEC; /* a host also ceases to take part when a time is up */
+    f->says_at = now + VI_SEC; /* no event tells of a new address, or of a lapsed invitation */
     fill_pages(d, pages);
     for (unsigned page = 0; page < FEDERATION_PAGES; page++) {
         const struct presence_page *said = &f->said[page];

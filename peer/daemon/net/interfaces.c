@@ -127,8 +127,8 @@ static bool read_one(struct interface_address *a, const struct ifaddrs *i)
     return a->rank != INTERFACE_NEVER;
 }
 
-/* getifaddrs() has the kernel describe each link, and each environment has two. So the list is kept
- * until the kernel tells of a change of any link or address. */
+/* getifaddrs() has the kernel describe each link, and each environment adds a bridge and a TAP. So
+ * the list is kept until the kernel tells of a change of any link or address. */
 static struct {
     int changes; /* a netlink socket; -1: there is none yet */
     bool is_known, v6;
